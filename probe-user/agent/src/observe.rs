@@ -69,7 +69,13 @@ impl Watch {
             || [&application.setup, &application.start, &application.load].into_iter().any(Option::is_some);
         // A URL alone works on a host that lacks the route's files.
         let route = if has_commands { observed(inventory).route()? } else { Route::default() };
-        Starting::begin(&mut self.0, inventory, order, route, probe_client())
+        Starting::begin(
+            &mut self.0,
+            inventory,
+            order,
+            route,
+            probe_client(inventory, application.probe.as_ref())?,
+        )
     }
 
     pub(crate) fn send_rounds(&mut self, application: &str) {

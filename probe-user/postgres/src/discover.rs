@@ -43,7 +43,7 @@ use netsplit_model::{
     cluster::{Inventory, Node, PatroniSetup, Protected, Server, Store, Target, Timings, replayed_hosts},
     endpoint::HttpEndpoint,
 };
-use node::{patroni_log, set_postgres_address, set_rest_address};
+use node::{patroni_log, set_host_names, set_postgres_address, set_rest_address};
 use setup::{can_write, namespace, setup, watchdog};
 use virtual_address::{HostAddresses, MovableAddresses};
 
@@ -240,6 +240,8 @@ impl Discovery {
     fn describe_node(&mut self, node: &mut Node, config: &PatroniConfig) {
         set_postgres_address(node, config);
         set_rest_address(node, config);
+        let published = ["postgresql.connect_address", "restapi.connect_address"].map(|key| config.text(key));
+        set_host_names(node, published.iter().flatten().map(String::as_str));
         node.socket_dir = node.data_dir.as_ref().and_then(|folder| socket_dir(&node.transport, folder));
         if node.socket_dir.is_none() {
             self.unknown.push(format!(
@@ -381,6 +383,11 @@ fn member(place: &Target, value: &Value) -> Option<Node> {
     }
     let api = api.and_then(|host| resolve_beside(node.address, place, host)).map(|address| address.ip());
     node.rest_address = api.filter(|address| !address.is_loopback());
+    // An IPv6 address has no brackets here.
+    set_host_names(
+        &mut node,
+        [host].into_iter().filter(|host| !host.contains(':')).chain(value["api_url"].as_str()),
+    );
     Some(node)
 }
 
@@ -400,6 +407,20 @@ mod tests {
         // A member that has not started yet has no address.
         let stopped = serde_json::json!({"name": "db2", "role": "replica", "state": "stopped"});
         assert_eq!(member(&Target::Local, &stopped), None);
+    }
+
+    #[test]
+    fn the_names_of_a_member_are_kept_for_its_certificates() {
+        for (endpoints, names) in [
+            (["db1.example:5432", "https://me:x@db1.example:8008/patroni"], &["db1.example"][..]),
+            (["a.example", "b.example:8008"], &["a.example", "b.example"]),
+            (["10.0.0.1:5432", "[fd00::1]:8008"], &[]),
+            (["db1:5432", "localhost:8008"], &[]),
+        ] {
+            let mut node = Node::new("db1", Target::Local, [10, 0, 0, 1].into());
+            set_host_names(&mut node, endpoints);
+            assert_eq!(node.host_names, names);
+        }
     }
 
     #[test]

@@ -16,7 +16,6 @@ mod system;
 #[cfg(test)]
 mod tests_of_moves;
 
-#[doc(hidden)]
 pub use access::probe_client;
 pub use act::PATRONI;
 #[doc(hidden)]

@@ -216,7 +216,7 @@ mod tests {
     fn a_system_of_commands_gets_no_login_and_is_not_asked_by_sql() {
         let cluster = fakes::system("role = 'true'");
         let access = Access::of(&cluster);
-        assert_eq!(access.postgres().get_user(), None);
+        assert_eq!(access.postgres().user(), None);
         assert!(Members::of(&cluster, &access).is_none());
     }
 

@@ -19,7 +19,7 @@ pub fn accepts(sent: &[&[u8]], trusted: Option<&[&[u8]]>, host: Option<&'static 
         checks_usage: true,
         trusted: trusted.map(owned),
         revoked: Revoked::default(),
-        hosts: host.map(|_| name.clone()).into_iter().collect(),
+        other_names: host.map(|_| Vec::new()),
         algorithms: provider().signature_verification_algorithms,
     };
     let now = UnixTime::since_unix_epoch(now);

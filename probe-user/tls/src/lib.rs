@@ -16,7 +16,7 @@ mod version1;
 use std::{
     fs, io,
     net::IpAddr,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, OnceLock},
 };
 
@@ -31,10 +31,7 @@ use rustls::{
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use netsplit_model::{
-    cluster::Certificates,
-    libpq::{Ssl, TlsVersion},
-};
+use netsplit_model::libpq::{Ssl, TlsVersion};
 pub use revoked::Revoked;
 use verifier::Verifier;
 use version1::Version1;
@@ -62,6 +59,16 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
+/// A client's files, in PEM format.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TlsPaths {
+    /// The authorities that the client trusts.
+    pub cacert: Option<PathBuf>,
+    /// The client's certificate.
+    pub cert: Option<PathBuf>,
+    pub key: Option<PathBuf>,
+}
+
 /// What a client needs to connect by TLS.
 #[derive(Clone, Debug)]
 pub struct Tls {
@@ -75,23 +82,13 @@ pub struct Tls {
 /// Accepts every server, and shows no certificate.
 impl Default for Tls {
     fn default() -> Self {
-        Self::new(&Certificates::default()).expect("no file is read")
+        Self::new(&TlsPaths::default(), None).expect("no file is read")
     }
 }
 
 impl Tls {
-    /// Reads the files. Without an authority, every server is accepted.
-    pub(crate) fn new(files: &Certificates) -> Result<Self, TlsError> {
-        Self::with(files, None, Vec::new())
-    }
-
-    /// Does the same with the password of an encrypted key. A server that is reached as one of `hosts` must have this name in its
-    /// certificate. Other names do not matter: an inventory has addresses, and a certificate may have only a host name.
-    pub fn with(
-        files: &Certificates,
-        password: Option<&str>,
-        hosts: Vec<ServerName<'static>>,
-    ) -> Result<Self, TlsError> {
+    /// Reads the files. `password` is that of an encrypted key. Without an authority, every server is accepted. No name is compared.
+    pub fn new(files: &TlsPaths, password: Option<&str>) -> Result<Self, TlsError> {
         // A file can have both.
         let own =
             files.cert.as_ref().map(|cert| identity(cert, files.key.as_ref().unwrap_or(cert), password));
@@ -101,12 +98,26 @@ impl Tls {
         let verifier = Arc::new(Verifier {
             trusted,
             revoked: Revoked::default(),
-            hosts,
+            other_names: None,
             reads_common_name: true,
             checks_usage: false,
             algorithms,
         });
         Ok(Self { verifier, own: own.map(|own| Arc::new(own) as _), shared: Arc::default() })
+    }
+
+    /// Accepts only a certificate for the host that the client connects to, or for one of these names.
+    #[must_use]
+    pub fn comparing_names(mut self, others: &[String]) -> Self {
+        let others = others.iter().flat_map(|name| ServerName::try_from(name.clone())).collect();
+        Arc::make_mut(&mut self.verifier).other_names = Some(others);
+        Self { shared: Arc::default(), ..self }
+    }
+
+    /// Shows the certificate of another client.
+    #[must_use]
+    pub fn showing_certificate_of(self, other: &Self) -> Self {
+        Self { own: other.own.clone(), shared: Arc::default(), ..self }
     }
 
     /// Also refuses servers with these certificates. Without an authority, every server is still accepted.
@@ -117,7 +128,6 @@ impl Tls {
     }
 
     /// Accepts only servers whose certificate one of these authorities has signed, and whose chain allows this use of its keys.
-    #[doc(hidden)]
     pub fn trusting(mut self, pem: &str) -> Result<Self, TlsError> {
         let trusted = certificates_in(pem.as_bytes(), Path::new("the file of `sslrootcert`"))?;
         let verifier = Arc::make_mut(&mut self.verifier);
@@ -126,7 +136,6 @@ impl Tls {
     }
 
     /// Trusts an intermediate authority only if its root is among the authorities, too, as libpq does.
-    #[doc(hidden)]
     #[must_use]
     pub fn needing_roots(mut self) -> Self {
         let trusted = &mut Arc::make_mut(&mut self.verifier).trusted;
@@ -135,7 +144,6 @@ impl Tls {
     }
 
     /// Looks for a host only among the alternative names of a certificate.
-    #[doc(hidden)]
     #[must_use]
     pub fn ignoring_common_name(mut self) -> Self {
         Arc::make_mut(&mut self.verifier).reads_common_name = false;
@@ -182,7 +190,6 @@ impl Tls {
     }
 
     /// Begins TLS with a host that has a name or an address.
-    #[doc(hidden)]
     pub async fn connect_to(&self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         let name = ServerName::try_from(host.to_owned());
         let name = name.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;

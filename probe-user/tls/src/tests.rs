@@ -31,14 +31,13 @@ fn key(name: &str, password: Option<&str>) -> Result<rustls::pki_types::PrivateK
 /// Returns why a server is refused in a year, or nothing. Its name matters if a host is given.
 fn refusal(sent: &str, trusted: &str, year: u64, host: Option<&'static str>) -> String {
     let name = ServerName::try_from(host.unwrap_or("other")).unwrap();
-    let hosts = host.map(|_| name.clone()).into_iter().collect();
     let algorithms = provider().signature_verification_algorithms;
     let verifier = Verifier {
         reads_common_name: true,
         checks_usage: true,
         trusted: Some(chain(trusted)),
         revoked: Revoked::default(),
-        hosts,
+        other_names: host.map(|_| Vec::new()),
         algorithms,
     };
     let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
@@ -76,7 +75,7 @@ fn each_issuer_needs_a_current_list_once_there_is_one() {
             checks_usage: true,
             trusted,
             revoked,
-            hosts: Vec::new(),
+            other_names: None,
             algorithms,
         };
         let now = UnixTime::since_unix_epoch(Duration::from_hours((year - 1970) * 8766));
@@ -149,11 +148,20 @@ fn names_are_compared_as_libpq_does() {
 #[test]
 fn a_client_can_ignore_the_common_name() {
     let authority = fs::read_to_string(sample("root.crt")).unwrap();
-    let tls = Tls::with(&Certificates::default(), None, vec!["node1".try_into().unwrap()]).unwrap();
+    let tls = Tls::default().comparing_names(&[]);
     let tls = tls.trusting(&authority).unwrap();
     assert!(handshake(&tls, "v1", "ec", &TLS13).is_ok());
     let refusal = handshake(&tls.ignoring_common_name(), "v1", "ec", &TLS13).unwrap_err();
     assert!(format!("{refusal:?}").contains("NotValidForName"), "{refusal:?}");
+}
+
+#[test]
+fn a_certificate_can_have_another_name_of_its_host() {
+    let tls = Tls::default().trusting(&fs::read_to_string(sample("root.crt")).unwrap()).unwrap();
+    for (other, is_accepted) in [("10.0.0.1", true), ("10.0.0.3", false), ("no name", false)] {
+        let tls = tls.clone().comparing_names(&[other.to_owned()]);
+        assert_eq!(handshake(&tls, "addressed", "ec", &TLS13).is_ok(), is_accepted, "{other}");
+    }
 }
 
 /// Connects in memory to a server that shows a certificate, and signs with a key.
@@ -190,7 +198,7 @@ fn a_server_of_version_1_must_have_the_key_of_its_certificate() {
         {
             for cacert in [Some(sample(root)), None] {
                 let client =
-                    || Tls::new(&Certificates { cacert: cacert.clone(), ..Certificates::default() }).unwrap();
+                    || Tls::new(&TlsPaths { cacert: cacert.clone(), ..TlsPaths::default() }, None).unwrap();
                 assert_eq!(handshake(&client(), cert, secret, version), Ok(()), "{cert} {version:?}");
                 assert!(handshake(&client(), cert, other, version).is_err(), "{cert} {version:?}");
             }

@@ -26,8 +26,8 @@ pub(crate) struct Verifier {
     /// The certificates of the authorities. Without them, every server is accepted that has the key of its certificate.
     pub(crate) trusted: Option<Vec<CertificateDer<'static>>>,
     pub(crate) revoked: Revoked,
-    /// The hosts that must have their name in their certificate.
-    pub(crate) hosts: Vec<ServerName<'static>>,
+    /// The names that a certificate may have instead of the host's. `None` if names are not compared.
+    pub(crate) other_names: Option<Vec<ServerName<'static>>>,
     pub(crate) reads_common_name: bool,
     /// Whether the certificates must allow this use of their keys, as for OpenSSL.
     pub(crate) checks_usage: bool,
@@ -138,8 +138,12 @@ impl ServerCertVerifier for Verifier {
             }
             self.check_revocation(own, sent, trusted, now)?;
         }
-        if self.hosts.iter().any(|named| named == host) {
-            name::check(&fields(own)?, host, self.reads_common_name)?;
+        if let Some(others) = &self.other_names {
+            let own = fields(own)?;
+            let check = |name: &ServerName<'_>| name::check(&own, name, self.reads_common_name);
+            if !others.iter().any(|other| check(other).is_ok()) {
+                check(host)?;
+            }
         }
         Ok(ServerCertVerified::assertion())
     }

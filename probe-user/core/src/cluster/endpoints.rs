@@ -64,7 +64,8 @@ pub fn without_password(connect: &str) -> String {
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Certificates {
-    /// The certificate of the authority that signed the servers' certificates. If it is missing, netsplit accepts every certificate.
+    /// The certificate of the authority that signed the servers' certificates. The default is the one in Patroni's configuration, or else
+    /// those that the system trusts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cacert: Option<PathBuf>,
     /// The client certificate that netsplit shows to the servers.
@@ -73,6 +74,10 @@ pub struct Certificates {
     /// The private key of the client certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<PathBuf>,
+    /// Whether netsplit accepts every certificate of Patroni, of etcd and of an application's probe, and sends their passwords to
+    /// whoever answers. It does not apply to PostgreSQL. The default is `false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub insecure: bool,
 }
 
 /// The members of the configuration store. netsplit watches etcd 3 itself, and every other store through Patroni's REST API.

@@ -29,6 +29,10 @@ pub struct Node {
     /// The IP address of Patroni's REST API, if it is not `address`. Rules that name the node mean both addresses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rest_address: Option<IpAddr>,
+    /// The DNS names by which Patroni reaches this node: those in its `connect_address`. A certificate for one of them, or for `name`, is
+    /// the node's.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_names: Vec<String>,
     /// The folder of PostgreSQL's Unix socket. netsplit watches PostgreSQL through it during a cut, because no cut affects this
     /// socket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -66,6 +70,7 @@ impl Node {
             postgres_port: default_postgres_port(),
             rest_port: default_rest_port(),
             rest_address: None,
+            host_names: Vec::new(),
             socket_dir: None,
             pgbouncer: None,
             data_dir: None,
@@ -80,6 +85,11 @@ impl Node {
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
         let of_rest = self.rest_address.filter(|address| *address != self.address);
         iter::once(self.address).chain(of_rest)
+    }
+
+    /// Returns the names that its certificates may have.
+    pub fn certified_names(&self) -> Vec<String> {
+        iter::once(&self.name).chain(&self.host_names).cloned().collect()
     }
 
     /// Returns the ports of PostgreSQL and of Patroni.

@@ -9,13 +9,23 @@ use netsplit_model::cluster::merge;
 
 const LOGIN: &str = "username password";
 
-const LOGIN_WITH_TLS: &str = "username password sslmode sslcert sslkey sslpassword sslrootcert";
+const LOGIN_WITH_TLS: &str = "username password sslmode sslcert sslkey sslpassword sslrootcert sslcrl sslcrldir gssencmode channel_binding sslnegotiation";
 
 /// The keys of each store's section.
 const OF_A_STORE: &str = "host hosts port use_proxies protocol srv srv_suffix url proxy cacert cert key namespace labels use_endpoints";
 
+/// The keys whose variable is a flag.
+const FLAGS: [&str; 6] = [
+    "insecure",
+    "use_proxies",
+    "bypass_api_service",
+    "verify",
+    "verify_hostname",
+    "hostname_checks_common_name",
+];
+
 /// For each section: its path, the beginning of its variables after `PATRONI_`, and its keys.
-const SECTIONS: [(&str, &str, &str); 19] = [
+const SECTIONS: [(&str, &str, &str); 20] = [
     ("", "", "name namespace scope"),
     (
         "restapi.",
@@ -26,11 +36,7 @@ const SECTIONS: [(&str, &str, &str); 19] = [
     ("ctl.", "CTL_", "insecure cacert certfile keyfile keyfile_password"),
     ("ctl.authentication.", "CTL_", LOGIN),
     ("postgresql.", "POSTGRESQL_", "listen connect_address proxy_address config_dir data_dir pgpass bin_dir"),
-    (
-        "postgresql.authentication.superuser.",
-        "SUPERUSER_",
-        "username password sslmode sslcert sslkey sslpassword sslrootcert sslcrl sslcrldir gssencmode channel_binding sslnegotiation",
-    ),
+    ("postgresql.authentication.superuser.", "SUPERUSER_", LOGIN_WITH_TLS),
     ("postgresql.authentication.replication.", "REPLICATION_", LOGIN_WITH_TLS),
     ("postgresql.authentication.rewind.", "REWIND_", LOGIN_WITH_TLS),
     ("log.", "LOG_", "type level format dateformat dir"),
@@ -39,6 +45,7 @@ const SECTIONS: [(&str, &str, &str); 19] = [
     ("consul.", "CONSUL_", OF_A_STORE),
     ("etcd.", "ETCD_", OF_A_STORE),
     ("etcd3.", "ETCD3_", OF_A_STORE),
+    ("etcd3.", "ETCD3_", "verify verify_hostname hostname_checks_common_name"),
     ("exhibitor.", "EXHIBITOR_", OF_A_STORE),
     ("kubernetes.", "KUBERNETES_", OF_A_STORE),
     (
@@ -80,11 +87,9 @@ pub(super) fn settings_in(variables: &[(OsString, OsString)]) -> Value {
 fn typed(key: &str, text: &str) -> Option<Value> {
     match (key, text.to_lowercase().as_str()) {
         ("port" | "group", number) => number.trim().parse::<u32>().ok().map(Value::from),
-        ("insecure" | "use_proxies" | "bypass_api_service", "on" | "true" | "yes" | "1") => Some(true.into()),
-        ("insecure" | "use_proxies" | "bypass_api_service", "off" | "false" | "no" | "0") => {
-            Some(false.into())
-        }
-        ("insecure" | "use_proxies" | "bypass_api_service", _) => None,
+        (_, "on" | "true" | "yes" | "1") if FLAGS.contains(&key) => Some(true.into()),
+        (_, "off" | "false" | "no" | "0") if FLAGS.contains(&key) => Some(false.into()),
+        _ if FLAGS.contains(&key) => None,
         ("allowlist" | "hosts" | "partner_addrs", list) if list.trim_start().starts_with('-') => {
             serde_saphyr::from_str(text).ok()
         }

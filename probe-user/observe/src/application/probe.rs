@@ -1,6 +1,7 @@
 //! Asks an application once whether it works.
 
 use std::{
+    error::Error,
     io,
     time::{Duration, Instant},
 };
@@ -26,6 +27,10 @@ const LONGEST_QUOTE: usize = 200;
 
 /// How many bytes of a body are kept.
 const MOST_BODY: usize = 1 << 20;
+
+/// The fix for a certificate that the probe does not accept.
+const UNVERIFIED: &str = "use a host that the certificate names, and name its authority as `cacert` in [tls] or in the variable \
+    SSL_CERT_FILE; `insecure = true` in [tls] accepts every certificate";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
@@ -145,9 +150,24 @@ async fn read_body(response: &mut Response, kept: &mut Vec<u8>) -> reqwest::Resu
     Ok(())
 }
 
+/// Returns whether the client has refused the server's certificate.
+fn is_unverified(error: &(dyn Error + 'static)) -> bool {
+    if let Some(rustls::Error::InvalidCertificate(_)) = error.downcast_ref() {
+        return true;
+    }
+    // The `source` of an `io::Error` skips the error that it wraps.
+    match error.downcast_ref().and_then(io::Error::get_ref) {
+        Some(inner) => is_unverified(inner),
+        None => error.source().is_some_and(is_unverified),
+    }
+}
+
 fn without_response(error: &reqwest::Error) -> Outcome {
     let cause = chain(error).last().map_or_default(ToString::to_string);
     let words = shortened(cause.split(" (os error").next().unwrap_or_default(), LONGEST_QUOTE);
+    if is_unverified(error) {
+        return Outcome::NoAnswer(format!("{words}; {UNVERIFIED}"));
+    }
     match chain(error).find_map(|cause| cause.downcast_ref::<io::Error>()?.raw_os_error()) {
         Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM) => Outcome::OwnTrouble(words),
         _ => Outcome::NoAnswer(words),

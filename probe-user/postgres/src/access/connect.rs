@@ -11,6 +11,8 @@ mod error;
 mod login;
 mod method;
 mod operator;
+mod own;
+mod postgres_login;
 mod route;
 mod service;
 mod socket;
@@ -24,45 +26,37 @@ use tokio_postgres::{
     Config,
     config::{self, SslNegotiation},
 };
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::passfile;
 pub(super) use described::described;
 pub(crate) use described::{of_description, of_program};
 pub(crate) use destination::{CONNECT, Destination};
 pub(crate) use error::{ConnectError, UnusableMethod};
-pub(crate) use login::{
-    Connected, Connector, Reconnect, ReportedRole, SecondAttempt, connect, connector, greet,
-};
+pub(crate) use login::{Connected, Reconnect, ReportedRole, SecondAttempt, connect, greet};
+use login::{Connector, connector};
 use netsplit_model::libpq::{CertificateMode, ChannelBinding, Host, Parameters, Settings, SslMode};
 use netsplit_tls::Tls;
 pub(crate) use operator::Operator;
+pub(super) use own::OwnLogin;
+use postgres_login::Names;
+pub(crate) use postgres_login::PostgresLogin;
 pub(crate) use route::route;
+pub(super) use route::variable_of;
 pub(crate) use socket::{Server, Stream, as_observer, plain_socket};
 pub(crate) use ssl::SYSTEM_AUTHORITIES;
 use ssl::SslFiles;
-
-/// What a client of a run takes from netsplit's own login, if its connection string does not say it. Such a client also accepts a few
-/// settings that libpq refuses. Without it, libpq's defaults and checks apply.
-pub(super) struct Own<'a> {
-    pub(super) login: &'a Config,
-    /// The certificate of that login.
-    pub(super) tls: Option<&'a Tls>,
-    /// libpq asks for TLS first. A lab's servers have none, so that would only cost time.
-    pub(super) is_lab: bool,
-}
 
 /// Reads the connection string of a run's client, and the service, the certificates and the password file that it names. If netsplit needs
 /// the password file and does not use it, also returns why.
 pub(super) fn client(
     text: &str,
-    own: &Own<'_>,
+    own: &OwnLogin,
     operator: &Operator,
 ) -> Result<(Destination, Option<String>), String> {
-    let read = read(text, operator).map_err(|why| unusable(&why))?;
-    let (to, no_password) = client_of(&read, Some(own), operator)?;
+    let settings = settings_of(text, operator).map_err(|why| unusable(&why))?;
+    let (to, no_password) = client_of(&settings, Some(own), operator)?;
     // libpq would go on without TLS, but perhaps only netsplit cannot use the files.
-    match &to.connector.tls {
+    match &to.login.connector.tls {
         Err(why) if !to.hosts.iter().all(Host::is_socket) => {
             Err(format!("the certificates of the client cannot be used: {why}"))
         }
@@ -75,30 +69,58 @@ fn unusable(why: &str) -> String {
 }
 
 fn client_of(
-    read: &Parameters,
-    own: Option<&Own<'_>>,
+    settings: &Settings,
+    own: Option<&OwnLogin>,
     operator: &Operator,
 ) -> Result<(Destination, Option<String>), String> {
-    let (hosts, login) = (read.hosts(), login_of(read, own));
+    let written = parameters(settings).map_err(|why| unusable(&why))?;
+    let hosts = written.hosts();
+    let same_user = own.filter(|own| own.is_user_of(&written));
+    let mut lender = same_user.filter(|own| own.login.has_password() && written.password.is_none());
     // netsplit's own password comes before the usual password file, but not before one that the string names.
-    let has_password = read.password.is_some() || login.get_password().is_some() && read.passfile.is_none();
-    let found = if has_password {
+    let found = if written.password.is_some() || lender.is_some() && written.passfile.is_none() {
         Ok(Vec::new())
     } else {
-        passfile::passwords(&login, &hosts, read.passfile.clone(), operator)
+        passfile::passwords(&config_of(&written, own), &hosts, written.passfile.clone(), operator)
     };
     let passwords = found.clone().unwrap_or_default();
-    let own_password = login.get_password().map(String::from_utf8_lossy);
-    for password in passwords.iter().flatten().map(String::as_str).chain(own_password.as_deref()) {
+    if !passwords.is_empty() && passwords.iter().all(Option::is_some) {
+        lender = None;
+    }
+    let settings = match lender {
+        Some(own) => own.lend_password(settings).map_err(|why| unusable(&why))?,
+        None => settings.clone(),
+    };
+    let read = parameters(&settings).map_err(|why| unusable(&why))?;
+    for password in passwords.iter().flatten().chain(&read.password) {
         netsplit_host::secrets::learn_password(password);
     }
-    let is_plain = login.get_ssl_mode() == config::SslMode::Disable;
-    let files = if is_plain { Ok(SslFiles::default()) } else { SslFiles::find(read, operator) };
+
+    let config = config_of(&read, own);
+    let mut tls = Ok(Tls::default());
+    if config.get_ssl_mode() != config::SslMode::Disable {
+        let files = SslFiles::find(&read, SslFiles::are_at_home(&written), operator);
+        tls = files.and_then(|files| match own {
+            None => files.load_as_libpq(&read),
+            Some(_) => tls_in_a_run(&read, &files, same_user),
+        });
+    }
+    if lender.is_some_and(OwnLogin::has_authority) {
+        tls = tls.map(Tls::needing_roots);
+    }
+    let mut connector = connector_of(&read, tls).map_err(|why| unusable(&why))?;
+    // A string that asks for `verify-full` itself means its own hosts.
+    if let Some(own) =
+        lender.filter(|_| written.ssl.mode != Some(SslMode::VerifyFull) && connector.names.is_some())
+    {
+        connector.names = Some(own.login.connector.names.clone().unwrap_or_default());
+    }
     let destination = Destination {
-        connector: connector_of(read, files, own).map_err(|why| unusable(&why))?,
-        login,
+        login: PostgresLogin { config, connector },
+        settings,
         hosts,
         passwords,
+        node_names: own.map_or_default(|own| own.node_names.clone()),
         wanted: read.wanted,
         is_balanced: read.is_balanced,
         patience: read.connect_timeout,
@@ -122,26 +144,19 @@ fn settings_of(text: &str, operator: &Operator) -> Result<Settings, String> {
     Ok(settings)
 }
 
-/// Returns netsplit's own login, unless the connection string names another user.
-fn of_same_user<'o>(read: &Parameters, own: Option<&'o Own<'o>>) -> Option<&'o Own<'o>> {
-    own.filter(|own| read.user.is_none() || read.user.as_deref() == own.login.get_user())
-}
-
 /// Returns the settings that are the same for all hosts.
-fn login_of(read: &Parameters, own: Option<&Own<'_>>) -> Config {
+fn config_of(read: &Parameters, own: Option<&OwnLogin>) -> Config {
     let mut login = Config::new();
     login.application_name("netsplit");
     let usual_database = match own {
-        Some(own) => own.login.get_dbname(),
+        Some(own) => own.login.database(),
         None => read.user.as_deref(),
     };
     login.dbname(read.dbname.as_deref().or(usual_database).unwrap_or("postgres"));
-    let own_login = of_same_user(read, own).map(|own| own.login);
-    if let Some(user) = read.user.as_deref().or(own_login.and_then(Config::get_user)) {
+    if let Some(user) = read.user.as_deref().or(own.and_then(|own| own.login.user())) {
         login.user(user);
     }
-    let password = read.password.as_deref().map(str::as_bytes);
-    if let Some(password) = password.or(own_login.and_then(Config::get_password)) {
+    if let Some(password) = &read.password {
         login.password(password);
     }
     if let Some(options) = &read.options {
@@ -168,17 +183,12 @@ fn login_of(read: &Parameters, own: Option<&Own<'_>>) -> Config {
     login
 }
 
-fn connector_of(
-    read: &Parameters,
-    files: Result<SslFiles, String>,
-    own: Option<&Own<'_>>,
-) -> Result<Connector, String> {
-    let tls = files.and_then(|files| tls_of(read, &files, own));
+fn connector_of(read: &Parameters, tls: Result<Tls, String>) -> Result<Connector, String> {
     let peer = read.peer.as_deref().filter(|_| read.hosts().iter().any(Host::is_socket));
     Ok(Connector {
-        tls: tls.map(|tls| MakeRustlsConnect::new(tls.for_postgres(&read.ssl))),
-        checks_name: read.ssl.mode == Some(SslMode::VerifyFull),
-        is_plain_first: read.ssl.mode == Some(SslMode::Allow),
+        tls,
+        ssl: Arc::new(read.ssl.clone()),
+        names: (read.ssl.mode == Some(SslMode::VerifyFull)).then(Names::default),
         tcp: read.tcp,
         peer: peer.map(operator::id_of_peer).transpose()?,
         forbidden_methods: Arc::from(&read.forbidden_methods[..]),
@@ -186,17 +196,23 @@ fn connector_of(
     })
 }
 
-/// If libpq would use no file, a client with netsplit's own login has the certificate of that login.
-fn tls_of(read: &Parameters, files: &SslFiles, own: Option<&Own<'_>>) -> Result<Tls, String> {
-    if own.is_none() {
-        files.check_key()?;
-        return Ok(files.load(read)?.needing_roots());
+/// If libpq would show no certificate, a client with netsplit's own user shows that of netsplit's own login.
+fn tls_in_a_run(read: &Parameters, files: &SslFiles, same_user: Option<&OwnLogin>) -> Result<Tls, String> {
+    let own =
+        same_user.and_then(|own| own.login.connector.tls.as_ref().ok()).filter(|tls| tls.has_certificate());
+    match own {
+        Some(own) if files.cert.is_none() && read.ssl.certificate_mode != CertificateMode::Disable => {
+            Ok(files.load(CertificateMode::Allow)?.showing_certificate_of(own))
+        }
+        _ => files.load(read.ssl.certificate_mode),
     }
-    let has_files = files.trust.is_some() || files.cert.is_some();
-    match of_same_user(read, own).and_then(|own| own.tls) {
-        Some(tls) if !has_files && read.ssl.certificate_mode != CertificateMode::Disable => Ok(tls.clone()),
-        _ => files.load(read),
-    }
+}
+
+/// Returns the user that an application's connection string names. If this host lacks its service, only the string itself counts.
+pub(crate) fn user_in(text: &str) -> Option<String> {
+    let settings =
+        settings_of(text, Operator::of_this_process()).ok().or_else(|| Settings::parse(text).ok())?;
+    settings.get("user").map(str::to_owned)
 }
 
 /// Returns whether an application's connection string names the user.

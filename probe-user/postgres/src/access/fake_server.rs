@@ -1,4 +1,4 @@
-//! A PostgreSQL for tests, with TLS and without. Its certificate is `v1.crt` of the samples, which `root.crl` revokes.
+//! A PostgreSQL for tests, with TLS and without, and a server of HTTPS. Their certificate is `v1.crt` of the samples, which `root.crl` revokes.
 
 use std::{
     collections::VecDeque,
@@ -17,6 +17,16 @@ use rustls::{
 use netsplit_tls::provider;
 
 pub(crate) const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/src/samples");
+
+fn with_sample() -> ServerConfig {
+    let cert = CertificateDer::from_pem_slice(&fs::read(format!("{SAMPLES}/v1.crt")).unwrap()).unwrap();
+    let key = PrivateKeyDer::from_pem_slice(&fs::read(format!("{SAMPLES}/ec.key")).unwrap()).unwrap();
+    let both =
+        rustls::sign::CertifiedKey::new(vec![cert], provider().key_provider.load_private_key(key).unwrap());
+    let config =
+        ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().unwrap();
+    config.with_no_client_auth().with_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(both)))
+}
 
 /// Reads a message that has no type: the first of a connection.
 fn first_message(stream: &mut impl Read) -> std::io::Result<Vec<u8>> {
@@ -43,14 +53,7 @@ fn serve(mut stream: TcpStream, answer: &[u8], report: &mpsc::Sender<String>) ->
         }
         stream.write_all(b"S")?;
     }
-    let cert = CertificateDer::from_pem_slice(&fs::read(format!("{SAMPLES}/v1.crt"))?).unwrap();
-    let key = PrivateKeyDer::from_pem_slice(&fs::read(format!("{SAMPLES}/ec.key"))?).unwrap();
-    let both =
-        rustls::sign::CertifiedKey::new(vec![cert], provider().key_provider.load_private_key(key).unwrap());
-    let config =
-        ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().unwrap();
-    let mut config =
-        config.with_no_client_auth().with_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(both)));
+    let mut config = with_sample();
     config.alpn_protocols = vec![b"postgresql".to_vec()];
     let mut stream = StreamOwned::new(ServerConnection::new(Arc::new(config)).unwrap(), stream);
     let is_cancel = first_message(&mut stream)?.starts_with(&80_877_102_u32.to_be_bytes());
@@ -74,6 +77,29 @@ pub(crate) fn server(answers: &[&'static [u8]]) -> (SocketAddr, mpsc::Receiver<S
     thread::spawn(move || {
         while let Some(answer) = answers.pop_front() {
             let _ = serve(listener.accept().unwrap().0, answer, &report);
+        }
+    });
+    (address, reports)
+}
+
+/// Starts a server of HTTPS that gives this answer to each request. It reports the head of a request before it answers.
+pub(crate) fn https_server(answer: &'static str) -> (SocketAddr, mpsc::Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, (report, reports)) = (listener.local_addr().unwrap(), mpsc::channel());
+    let serve = move |stream: TcpStream| {
+        let mut stream = StreamOwned::new(ServerConnection::new(Arc::new(with_sample())).unwrap(), stream);
+        let (mut head, mut byte) = (Vec::new(), [0]);
+        while !head.ends_with(b"\r\n\r\n") {
+            stream.read_exact(&mut byte)?;
+            head.extend(byte);
+        }
+        let _ = report.send(String::from_utf8_lossy(&head).into_owned());
+        stream.write_all(answer.as_bytes())?;
+        stream.flush()
+    };
+    thread::spawn(move || {
+        for stream in listener.incoming() {
+            let _ = stream.and_then(&serve);
         }
     });
     (address, reports)

@@ -5,14 +5,15 @@ use std::{io, time::Duration};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use hyper::{
     client::conn::http1,
-    header::{ACCEPT, HOST, HeaderValue},
+    header::{ACCEPT, AUTHORIZATION, HOST, HeaderValue},
 };
 use hyper_util::rt::TokioIo;
 use reqwest::{Body, Client, Method, RequestBuilder, Response, Url};
 use tokio::net::TcpStream;
 
-use super::{Stream, as_observer, plain_socket};
+use super::{HttpAccess, Stream, as_observer, plain_socket};
 use netsplit_host::lookup_host;
+use netsplit_model::cluster::Login;
 use netsplit_observe::timeout;
 use netsplit_tls::Tls;
 
@@ -24,12 +25,21 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 pub(crate) struct ObserverHttp {
     /// Only builds the requests.
     builder: Client,
-    tls: Option<Tls>,
+    access: HttpAccess,
+    /// The settings for requests by HTTPS that can hold a secret.
+    for_secrets: Option<Result<Tls, String>>,
 }
 
 impl ObserverHttp {
-    pub(crate) fn new(tls: Option<&Tls>) -> reqwest::Result<Self> {
-        Ok(Self { builder: super::http(tls).build()?, tls: tls.cloned() })
+    pub(super) fn new(access: &HttpAccess) -> reqwest::Result<Self> {
+        let builder = super::http(access.tls.as_ref()).build()?;
+        Ok(Self { builder, access: access.clone(), for_secrets: access.tls_for_secrets(&[]) })
+    }
+
+    /// Returns the login for the servers. With one, each request goes only to a server that may have it, because an answer can name
+    /// further servers.
+    pub(crate) fn login(&self) -> Option<&Login> {
+        self.access.login.as_ref()
     }
 
     pub(crate) fn request(&self, method: Method, url: &str) -> RequestBuilder {
@@ -39,12 +49,14 @@ impl ObserverHttp {
     pub(crate) async fn send(&self, request: RequestBuilder) -> io::Result<Response> {
         let request = request.build().map_err(io::Error::other)?;
         let url = request.url().clone();
+        let has_secret = self.login().is_some() || request.headers().contains_key(AUTHORIZATION);
+        let tls = self.tls_for(&url, has_secret).map_err(io::Error::other)?;
         let mut request = hyper::Request::<Body>::try_from(request).map_err(io::Error::other)?;
         request.headers_mut().insert(HOST, url.authority().parse().map_err(io::Error::other)?);
         // Only by this header does etcd know a request of its gateway. Otherwise it takes its own certificate's name for the user.
         request.headers_mut().insert(ACCEPT, HeaderValue::from_static("*/*"));
         *request.uri_mut() = url.path().parse().map_err(io::Error::other)?;
-        let stream = TokioIo::new(self.open(&url).await?);
+        let stream = TokioIo::new(open(&url, tls).await?);
         let (mut sender, connection) = http1::handshake(stream).await.map_err(io::Error::other)?;
         // The task ends when the answer is read or dropped.
         tokio::spawn(connection);
@@ -52,15 +64,24 @@ impl ObserverHttp {
         Ok(answer.map(Body::wrap).into())
     }
 
-    async fn open(&self, url: &Url) -> io::Result<Box<dyn Stream>> {
-        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-        let stream = connect(host, url.port_or_known_default().unwrap_or_default()).await?;
-        stream.set_nodelay(true)?;
-        match (url.scheme(), &self.tls) {
-            ("http", _) => Ok(Box::new(stream)),
-            ("https", Some(tls)) => Ok(Box::new(tls.connect_to(host, stream).await?)),
-            (scheme, _) => Err(io::Error::other(format!("netsplit cannot use `{scheme}` for this server"))),
+    /// Returns `None` for plain HTTP.
+    fn tls_for(&self, url: &Url, has_secret: bool) -> Result<Option<&Tls>, String> {
+        match (url.scheme(), &self.access.tls, &self.for_secrets) {
+            ("http", ..) => self.access.allow_plain().map(|()| None),
+            ("https", _, Some(tls)) if has_secret => tls.as_ref().map(Some).map_err(Clone::clone),
+            ("https", Some(tls), _) if !has_secret => Ok(Some(tls)),
+            (scheme, ..) => Err(format!("netsplit cannot use `{scheme}` for this server")),
         }
+    }
+}
+
+async fn open(url: &Url, tls: Option<&Tls>) -> io::Result<Box<dyn Stream>> {
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+    let stream = connect(host, url.port_or_known_default().unwrap_or_default()).await?;
+    stream.set_nodelay(true)?;
+    match tls {
+        Some(tls) => Ok(Box::new(tls.connect_to(host, stream).await?)),
+        None => Ok(Box::new(stream)),
     }
 }
 
@@ -108,7 +129,7 @@ mod tests {
             stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok").await.unwrap();
             (client.port(), String::from_utf8(head).unwrap())
         };
-        let http = ObserverHttp::new(None).unwrap();
+        let http = ObserverHttp::new(&HttpAccess::default()).unwrap();
         let request = http.request(Method::GET, &format!("http://me:secret@localhost:{port}/metrics"));
         let (answer, (from, head)) = tokio::join!(http.send(request), server);
         assert_eq!(answer.unwrap().text().await.unwrap(), "ok");

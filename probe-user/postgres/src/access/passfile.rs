@@ -12,7 +12,7 @@ use super::connect::Operator;
 use netsplit_model::libpq::Host;
 
 /// The folders that builds of libpq take for the usual Unix socket. `localhost` in the file also stands for that one.
-const USUAL_SOCKETS: [&str; 3] = ["/var/run/postgresql", "/run/postgresql", "/tmp"];
+pub(super) const USUAL_SOCKETS: [&str; 3] = ["/var/run/postgresql", "/run/postgresql", "/tmp"];
 
 /// Returns what the file has for each host. `named` is the file that the connection string names. Returns an error if netsplit does not use
 /// the file.
@@ -77,7 +77,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::{
-        super::connect::{Own, client},
+        super::connect::{OwnLogin, client},
         *,
     };
 
@@ -97,16 +97,13 @@ localhost:1:*:*:fourth
 \*:4:*:*:seventh
 ";
         fs::write(&file, lines).expect("a file");
-        let mut own = Config::new();
-        own.user("netsplit").password("own");
+        let own = OwnLogin::named("netsplit", "own", "postgres");
         let file_name = file.display();
         let password = |text: &str| {
-            let (to, why) =
-                client(text, &Own { login: &own, tls: None, is_lab: false }, Operator::of_this_process())
-                    .expect(text);
+            let (to, why) = client(text, &own, Operator::of_this_process()).expect(text);
             let (_, login) = to.each_host().pop().expect("a host");
             let password =
-                login.get_password().map(|password| String::from_utf8_lossy(password).into_owned());
+                login.config.get_password().map(|password| String::from_utf8_lossy(password).into_owned());
             (password, why.unwrap_or_default())
         };
         for (mode, text, expected) in [

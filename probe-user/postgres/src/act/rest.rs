@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
-use reqwest::{Client, Error, Method};
+use reqwest::{Error, Method};
 use serde_json::Value;
 
-use crate::access::Access;
+use crate::{
+    access::{Access, UNVERIFIED},
+    observe::denial::Denial,
+};
 use netsplit_act::{ActError, ActionContext};
 use netsplit_host::{ProgramError, block_on, observer, within};
 use netsplit_model::{
@@ -50,7 +53,7 @@ pub(super) async fn ask_each(
     for node in nodes {
         let url = access.rest(node).url(path);
         last.request = format!("{method} {url} {body}");
-        match send(access, &url, method, body, timeout).await {
+        match send(access, node, path, method, body, timeout).await {
             Ok((status, text)) => {
                 last.status = Some(status);
                 last.body = text;
@@ -58,7 +61,7 @@ pub(super) async fn ask_each(
             }
             Err(error) => {
                 last.body = in_a_line(&error);
-                if !error.is_connect() {
+                if !error.is_unsent() {
                     return last;
                 }
             }
@@ -69,26 +72,50 @@ pub(super) async fn ask_each(
 
 /// Returns a node's answer, even if its status is an error.
 pub(super) async fn get(access: &Access, node: &Node, path: &str, timeout: Duration) -> Result<Value, Error> {
-    client(access)?.get(access.rest(node).url(path)).timeout(timeout).send().await?.json().await
+    let client = access.rest_client().connect_timeout(CONNECT).build()?;
+    client.get(access.rest(node).url(path)).timeout(timeout).send().await?.json().await
 }
 
+/// Why a request has no answer.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unanswered {
+    /// netsplit cannot verify the server.
+    #[error("{0}")]
+    Withheld(String),
+    #[error(transparent)]
+    Failed(Error),
+}
+
+impl Unanswered {
+    fn is_unsent(&self) -> bool {
+        match self {
+            Self::Withheld(_) => true,
+            Self::Failed(error) => error.is_connect(),
+        }
+    }
+}
+
+impl From<Error> for Unanswered {
+    fn from(error: Error) -> Self {
+        if Denial::of(&error) == Some(Denial::ServersCertificate) {
+            return Self::Withheld(format!("{}; {UNVERIFIED}", in_a_line(&error)));
+        }
+        Self::Failed(error)
+    }
+}
+
+/// Sends a request with Patroni's login.
 pub(super) async fn send(
     access: &Access,
-    url: &str,
+    node: &Node,
+    path: &str,
     method: &Method,
     body: &Value,
     timeout: Duration,
-) -> Result<(u16, String), Error> {
-    let mut request = client(access)?.request(method.clone(), url).timeout(timeout).json(body);
-    if let Some(login) = &access.rest_login {
-        request = request.basic_auth(&login.user, Some(&login.password));
-    }
-    let response = request.send().await?;
+) -> Result<(u16, String), Unanswered> {
+    let request = access.rest_request(node, method.clone(), path, CONNECT).map_err(Unanswered::Withheld)?;
+    let response = request.timeout(timeout).json(body).send().await?;
     Ok((response.status().as_u16(), response.text().await?.trim().to_owned()))
-}
-
-fn client(access: &Access) -> Result<Client, Error> {
-    access.rest_client().connect_timeout(CONNECT).build()
 }
 
 async fn stopped(stop: &(dyn Fn() -> bool + Sync)) {

@@ -88,7 +88,9 @@ async fn by_rest(
     let mut why = String::new();
     for node in [first].into_iter().chain(others) {
         let url = access.rest(node).url("/config");
-        let dynamic = match rest::send(access, &url, &Method::GET, &Value::Null, ANSWER_TIMEOUT).await {
+        let dynamic = match rest::send(access, node, "/config", &Method::GET, &Value::Null, ANSWER_TIMEOUT)
+            .await
+        {
             Ok((200, text)) if let Ok(Value::Object(dynamic)) = serde_json::from_str(&text) => dynamic,
             failed => {
                 why = failed
@@ -105,7 +107,7 @@ async fn by_rest(
         let patch = patch(request, &dynamic);
         // The section can have a command with a password, and the answer has the whole configuration.
         let answer = Answered { request: format!("PATCH {url}"), ..Answered::default() };
-        match rest::send(access, &url, &Method::PATCH, &patch, ANSWER_TIMEOUT).await {
+        match rest::send(access, node, "/config", &Method::PATCH, &patch, ANSWER_TIMEOUT).await {
             Ok((200, _)) => {
                 return Ok(outcome(
                     in_words(request.change, scope),

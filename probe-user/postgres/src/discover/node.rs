@@ -1,6 +1,10 @@
 //! Finds the addresses, the ports and the log of the node on which a Patroni runs.
 
-use std::{fs, net::SocketAddr, path::PathBuf};
+use std::{
+    fs,
+    net::{IpAddr, SocketAddr},
+    path::PathBuf,
+};
 
 use super::{
     endpoints::{port_of, with_port},
@@ -8,7 +12,10 @@ use super::{
 };
 use crate::observe::patroni::log::OUTPUT;
 use netsplit_host::{PatroniConfig, Process, path_on, resolve_beside, unit_of};
-use netsplit_model::cluster::{LogLocation, Node, Server, Target};
+use netsplit_model::{
+    cluster::{LogLocation, Node, Server, Target},
+    endpoint::HttpEndpoint,
+};
 
 /// Sets the node's address and PostgreSQL's port, as far as Patroni's configuration has them.
 pub(super) fn set_postgres_address(node: &mut Node, config: &PatroniConfig) {
@@ -33,6 +40,16 @@ pub(super) fn set_rest_address(node: &mut Node, config: &PatroniConfig) {
     // Debian's `/etc/hosts` gives a host's own name a loopback address, and Patroni may not answer there.
     let mut addresses = [published_at, listened_at].into_iter().flatten().map(|address| address.ip());
     node.rest_address = addresses.find(|address| !address.is_loopback() && !address.is_unspecified());
+}
+
+/// Sets the names among the hosts of these addresses or URLs.
+pub(super) fn set_host_names<'e>(node: &mut Node, endpoints: impl IntoIterator<Item = &'e str>) {
+    let hosts = endpoints.into_iter().map(|endpoint| HttpEndpoint::parse_configured(endpoint).host);
+    let is_name =
+        |host: &&str| !host.is_empty() && !host.contains(['[', ':']) && host.parse::<IpAddr>().is_err();
+    let names = hosts.filter(is_name).filter(|name| ![&*node.name, "localhost"].contains(name));
+    node.host_names = names.map(str::to_owned).collect();
+    node.host_names.dedup();
 }
 
 /// Returns where Patroni writes its log. Without `log.dir`, that is its stderr, which leads to a file, to systemd or out of a container.

@@ -13,7 +13,7 @@ use super::{
     ANSWER_TIMEOUT, Discovery, endpoints::port_of, haproxy::haproxies, virtual_address::HostAddresses,
 };
 use crate::{
-    access::Access,
+    access::{Access, http},
     observe::postgres::session::{OpenError, PostgresSession},
     postmaster::{Line, data_dir, socket, socket_dir},
 };
@@ -21,10 +21,10 @@ use netsplit_host::{PatroniConfig, Process, block_on, environment_of};
 use netsplit_model::{
     agent::{Discovered, FoundInPod},
     causes::in_a_line,
-    cluster::{Certificates, Inventory, LogLocation, Node, PatroniSetup, Server, Store, Timings},
+    cluster::{Inventory, LogLocation, Node, PatroniSetup, Server, Store, Timings},
     system::System,
 };
-use netsplit_tls::Tls;
+use netsplit_tls::{Tls, TlsPaths};
 
 /// How long a failover may take without Patroni. No file in the pod says that, so the inventory asks the operator to correct it.
 const FAILOVER: Duration = Duration::from_mins(1);
@@ -137,9 +137,7 @@ async fn refused_login(node: &Node, access: &Access) -> Option<String> {
             return Some(why);
         }
     }
-    let (mut login, connector) = access.over_network();
-    login.host(node.address.to_string()).port(node.postgres_port);
-    refusal(FoundInPod::OVER_TCP, PostgresSession::open(&login, &connector).await)
+    refusal(FoundInPod::OVER_TCP, PostgresSession::open_at(&access.over_network(), node).await)
 }
 
 /// Returns the address of the API server's Service. The kubelet gives it to each container, unless the pod names another one.
@@ -159,11 +157,11 @@ async fn api_servers(service: SocketAddr) -> Result<Vec<SocketAddr>, String> {
     let account = Path::new(ACCOUNT);
     let token =
         fs::read_to_string(account.join("token")).map_err(|error| format!("{ACCOUNT}/token: {error}"))?;
-    let files = Certificates { cacert: Some(account.join("ca.crt")), ..Certificates::default() };
-    let tls = Tls::with(&files, None, Vec::new()).map_err(|error| in_a_line(&error))?;
+    // Patroni compares no name here.
+    let files = TlsPaths { cacert: Some(account.join("ca.crt")), ..TlsPaths::default() };
+    let tls = Tls::new(&files, None).map_err(|error| in_a_line(&error))?;
     let failed = |error: reqwest::Error| in_a_line(&error);
-    let client =
-        reqwest::Client::builder().no_proxy().use_preconfigured_tls(tls.config()).timeout(ANSWER_TIMEOUT);
+    let client = http(Some(&tls)).timeout(ANSWER_TIMEOUT);
     let url = format!("https://{service}/api/v1/namespaces/default/endpoints/kubernetes");
     let answer =
         client.build().map_err(failed)?.get(url).bearer_auth(token.trim()).send().await.map_err(failed)?;

@@ -51,7 +51,7 @@ async fn of_client(
     session.close();
 
     // Each node has slots of its own. Since PostgreSQL 16, a program can decode a standby's WAL.
-    let mut nodes = Leader::new(cluster, access, own, (to.login_elsewhere(), to.connector)).ok()?;
+    let mut nodes = Leader::new(cluster, access, own, to.login_elsewhere()).ok()?;
     nodes.use_database(&database);
     let answers = join_all(cluster.names().into_iter().map(async |node| {
         let session = nodes.session_with(node).await.ok()?;

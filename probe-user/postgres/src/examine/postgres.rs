@@ -90,8 +90,9 @@ pub(super) async fn roles_by_sql(members: &Members) -> Vec<CheckResult> {
 const MISSING_GRANT: &str = "SELECT CASE
     WHEN NOT has_database_privilege(current_database(), 'CREATE')
         THEN format('GRANT CREATE ON DATABASE %I TO %I', current_database(), current_user)
-    WHEN NOT has_schema_privilege(to_regnamespace('netsplit')::oid, 'CREATE')
-        THEN format('GRANT CREATE ON SCHEMA netsplit TO %I', current_user)
+    WHEN NOT (has_schema_privilege(to_regnamespace('netsplit')::oid, 'CREATE')
+            AND has_schema_privilege(to_regnamespace('netsplit')::oid, 'USAGE'))
+        THEN format('GRANT USAGE, CREATE ON SCHEMA netsplit TO %I', current_user)
     END";
 
 /// The fix for a client that cannot write.
@@ -193,7 +194,7 @@ pub(super) async fn client(
         }
     };
     let from = cluster.written_from();
-    let mut leader = Leader::new(cluster, access, own, (to.login_elsewhere(), to.connector))?;
+    let mut leader = Leader::new(cluster, access, own, to.login_elsewhere())?;
     leader.use_database(&database);
     Ok(vec![CheckResult::works(WHAT, format!("reaches the primary from {from}")), rows(&leader, from).await])
 }

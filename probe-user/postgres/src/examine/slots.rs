@@ -49,7 +49,7 @@ async fn as_client(cluster: &Inventory, access: &Access, own: &OwnCluster, nodes
     let database = own.prove(&session, ANSWER_TIMEOUT).await.ok()?.database;
     let on_route = usable_slots(session).await?;
 
-    let mut direct = Leader::new(cluster, access, own, (to.login_elsewhere(), to.connector)).ok()?;
+    let mut direct = Leader::new(cluster, access, own, to.login_elsewhere()).ok()?;
     direct.use_database(&database);
     let answers = join_all(nodes.iter().map(async |&node| {
         Some((node.to_owned(), usable_slots(direct.session_with(node).await.ok()?).await?))

@@ -10,10 +10,9 @@ use std::{
 };
 
 use tokio::net::TcpSocket;
-use tokio_postgres::Config;
 
 use crate::{
-    access::connector,
+    access::Access,
     observe::postgres::session::{OpenError, PostgresSession},
 };
 pub(crate) use netsplit_fakes::observers::{gaps, next_events, system};
@@ -32,11 +31,15 @@ pub(crate) const STARTING_UP: &[u8] =
 
 /// Logs in to the first of these servers that lets it. `settings` are added to the connection string.
 pub(crate) async fn session(servers: &[&Fake], settings: &str) -> Result<PostgresSession, OpenError> {
-    let mut config: Config = format!("user=app sslmode=disable {settings}").parse().unwrap();
-    for server in servers {
-        config.host("127.0.0.1").port(server.address.port());
-    }
-    PostgresSession::open(&config, &connector()).await
+    let hosts = vec!["127.0.0.1"; servers.len()].join(",");
+    let ports: Vec<_> = servers.iter().map(|server| server.address.port().to_string()).collect();
+    let text = format!(
+        "host={hosts} port={} user=app passfile=/dev/null sslmode=disable {settings}",
+        ports.join(",")
+    );
+    let (mut to, _) = Access::default().client(&text).unwrap();
+    to.tries_all_hosts = true;
+    PostgresSession::open_to(&to).await
 }
 
 /// A server. If it holds the listener itself, it never accepts connections.

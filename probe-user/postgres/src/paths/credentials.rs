@@ -1,37 +1,25 @@
 //! Finds the certificates with which a program of the cluster would connect.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::OnceLock,
-};
+use std::{fs, path::Path, sync::OnceLock};
 
-use rustls::pki_types::ServerName;
 use serde_json::Value;
-use tokio_postgres::Config;
 
-use super::urllib3;
 use crate::{
-    access::{Connector, Operator, SYSTEM_AUTHORITIES, of_program, rest_certificates, rest_password},
+    access::{Patroni, PostgresLogin, of_program, rest_certificates, rest_password},
     discover::setup::{is_unreadable, store_of},
     store_timeouts::Start,
 };
-use netsplit_host::{PatroniConfig, Process, environment_of, file_of, path_on};
+use netsplit_host::{PatroniConfig, Process, file_of, path_on};
 use netsplit_model::{
     causes::in_a_line,
-    cluster::{Certificates, Node, Server, Store},
-    libpq::Settings,
+    cluster::{Node, Server, Store},
     paths::{Credentials, HbaLogin, Outcome},
 };
-use netsplit_tls::Tls;
-
-/// The parameters of libpq that Patroni takes for each of its logins.
-const LIBPQ_WORDS: [&str; 5] = ["sslmode", "sslpassword", "sslnegotiation", "channel_binding", "gssencmode"];
-const LIBPQ_FILES: [&str; 5] = ["sslrootcert", "sslcert", "sslkey", "sslcrl", "sslcrldir"];
+use netsplit_tls::{Tls, TlsPaths};
 
 #[derive(Default)]
 pub(super) struct TlsFiles {
-    files: Certificates,
+    files: TlsPaths,
     key_password: Option<String>,
     /// The process that has to read the files.
     reader: Option<u32>,
@@ -55,16 +43,17 @@ impl TlsFiles {
 
     /// Reads the files. The server's certificate must have the name `host`, unless the program checks no name.
     pub(super) fn tls(&self, host: Option<&str>) -> Result<Tls, Outcome> {
-        let Certificates { cacert, cert, key } = &self.files;
+        let TlsPaths { cacert, cert, key } = &self.files;
         for file in [cacert, cert, key].into_iter().flatten() {
             if self.reader.is_some_and(|pid| is_unreadable(pid, file)) {
                 return Err(Outcome::Denied(format!("the client cannot read its file {}", file.display())));
             }
         }
-        let host = host.filter(|_| self.name_check != NameCheck::Nowhere);
-        let names = host.and_then(|host| ServerName::try_from(host.to_owned()).ok());
-        let tls = Tls::with(&self.files, self.key_password.as_deref(), Vec::from_iter(names))
+        let mut tls = Tls::new(&self.files, self.key_password.as_deref())
             .map_err(|error| Outcome::Unknown(in_a_line(&error)))?;
+        if host.is_some() && self.name_check != NameCheck::Nowhere {
+            tls = tls.comparing_names(&[]);
+        }
         Ok(if self.name_check == NameCheck::AlternativeNames { tls.ignoring_common_name() } else { tls })
     }
 }
@@ -72,104 +61,52 @@ impl TlsFiles {
 /// The configuration of the programs on one machine. It is read when the first attempt needs it.
 pub(super) struct Programs<'m> {
     machine: &'m Node,
-    patroni: OnceLock<Result<PatroniConfig, String>>,
-    patroni_pid: OnceLock<Option<u32>>,
+    patroni: OnceLock<Result<Patroni, String>>,
 }
 
 impl<'m> Programs<'m> {
     pub(super) fn on(machine: &'m Node) -> Self {
-        Self { machine, patroni: OnceLock::new(), patroni_pid: OnceLock::new() }
+        Self { machine, patroni: OnceLock::new() }
     }
 
-    fn patroni(&self) -> Result<&PatroniConfig, String> {
-        let read = || PatroniConfig::of(self.machine).map_err(|error| in_a_line(&error));
+    fn patroni(&self) -> Result<&Patroni, String> {
+        let read = || Patroni::of(self.machine).map_err(|error| in_a_line(&error));
         self.patroni.get_or_init(read).as_ref().map_err(Clone::clone)
     }
 
     pub(super) fn for_http(&self, credentials: &Credentials) -> Result<TlsFiles, String> {
         let files = match credentials {
-            Credentials::Anonymous => Certificates::default(),
-            Credentials::PatroniToPatroni => return Ok(self.for_other_patroni(self.patroni()?)),
+            Credentials::Anonymous => TlsPaths::default(),
+            Credentials::PatroniToPatroni => return Ok(for_other_patroni(self.patroni()?)),
             Credentials::PatroniToStore => {
-                let (reader, name_check) = (self.patroni_pid(), self.name_check_of_patroni());
-                return Ok(TlsFiles { reader, name_check, ..for_store(self.patroni()?) });
+                let patroni = self.patroni()?;
+                let (reader, name_check) = (patroni.pid, name_check_of(patroni));
+                return Ok(TlsFiles { reader, name_check, ..for_store(&patroni.config) });
             }
             Credentials::EtcdPeer => return self.for_etcd_peers(),
             Credentials::File(file) => {
                 let cert = path_on(&self.machine.transport, file).map_err(|error| in_a_line(&error))?;
                 // `HAProxy` also looks for the key beside the certificate.
                 let key = Some(cert.with_added_extension("key")).filter(|key| key.exists());
-                Certificates { cacert: None, cert: Some(cert), key }
+                TlsPaths { cacert: None, cert: Some(cert), key }
             }
         };
         Ok(TlsFiles { files, ..TlsFiles::default() })
     }
 
-    /// With a certificate of its own, `ctl.insecure` lets Patroni skip only the check of the name.
-    fn for_other_patroni(&self, config: &PatroniConfig) -> TlsFiles {
-        let is_insecure = config.flag("ctl.insecure");
-        let mut files = rest_certificates(config);
-        if !is_insecure || config.has("ctl.certfile") {
-            let named = config.file("ctl.cacert").or_else(|| config.file("restapi.cafile"));
-            files.cacert = named.or_else(|| self.system_authorities());
-        }
-        TlsFiles {
-            files,
-            key_password: rest_password(config),
-            reader: self.patroni_pid(),
-            name_check: if is_insecure { NameCheck::Nowhere } else { self.name_check_of_patroni() },
-        }
-    }
-
-    fn name_check_of_patroni(&self) -> NameCheck {
-        if urllib3::reads_common_name(&self.machine.transport, self.patroni_pid()) {
-            NameCheck::AllNames
-        } else {
-            NameCheck::AlternativeNames
-        }
-    }
-
-    /// Patroni gives libpq the settings of the login's section.
-    pub(super) fn for_login(&self, login: &HbaLogin, host: &str) -> Result<(Config, Connector), String> {
-        let config = self.patroni()?;
+    /// Patroni gives libpq the settings of the login's section. The login has no password.
+    pub(super) fn for_login(&self, login: &HbaLogin, host: &str) -> Result<PostgresLogin, String> {
+        let patroni = self.patroni()?;
         let section = match login.database {
             None => "replication",
-            Some(_) if config.has("postgresql.authentication.rewind.username") => "rewind",
+            Some(_) if patroni.config.has("postgresql.authentication.rewind.username") => "rewind",
             Some(_) => "superuser",
         };
-        let key = |name: &str| format!("postgresql.authentication.{section}.{name}");
-        let mut settings = Settings::default();
+        let mut settings = patroni.libpq_settings(section);
         settings.add("host", host);
         settings.add("user", &login.user);
         settings.add("dbname", login.database.as_deref().unwrap_or("replication"));
-        for name in LIBPQ_WORDS {
-            settings.add(name, &config.text(&key(name)).unwrap_or_default());
-        }
-        if config.text(&key("sslrootcert")).as_deref() == Some("system") {
-            settings.add("sslrootcert", "system");
-        }
-        for name in LIBPQ_FILES {
-            settings.add(name, &config.file(&key(name)).unwrap_or_default().to_string_lossy());
-        }
-        let home = self.path_in_variable("HOME");
-        of_program(&settings, &Operator::of_program(self.patroni_pid(), home, self.system_authorities()))
-    }
-
-    fn patroni_pid(&self) -> Option<u32> {
-        *self.patroni_pid.get_or_init(|| Some(Process::of(Server::Patroni, self.machine).ok()?.pid()))
-    }
-
-    fn path_in_variable(&self, wanted: &str) -> Option<PathBuf> {
-        let pid = self.patroni_pid()?;
-        let (_, path) = environment_of(pid).ok()?.into_iter().find(|(name, _)| name == wanted)?;
-        Some(file_of(pid, Path::new(&path)))
-    }
-
-    /// Returns the authorities that Patroni trusts if it names none.
-    fn system_authorities(&self) -> Option<PathBuf> {
-        let usual =
-            SYSTEM_AUTHORITIES.iter().flat_map(|file| path_on(&self.machine.transport, Path::new(file)));
-        self.path_in_variable("SSL_CERT_FILE").into_iter().chain(usual).find(|file| file.exists())
+        of_program(&settings, &patroni.operator())
     }
 
     fn for_etcd_peers(&self) -> Result<TlsFiles, String> {
@@ -190,7 +127,7 @@ impl<'m> Programs<'m> {
             };
             Some(file_of(pid, Path::new(path?)))
         };
-        let files = Certificates {
+        let files = TlsPaths {
             cacert: file("trusted-ca-file"),
             cert: file("client-cert-file").or_else(|| file("cert-file")),
             key: file("client-key-file").or_else(|| file("key-file")),
@@ -199,12 +136,34 @@ impl<'m> Programs<'m> {
     }
 }
 
+/// With a certificate of its own, `ctl.insecure` lets Patroni skip only the check of the name.
+fn for_other_patroni(patroni: &Patroni) -> TlsFiles {
+    let config = &patroni.config;
+    let is_insecure = config.flag("ctl.insecure");
+    let mut files = rest_certificates(config);
+    if is_insecure && !config.has("ctl.certfile") {
+        files.cacert = None;
+    } else if files.cacert.is_none() {
+        files.cacert = patroni.system_authorities();
+    }
+    TlsFiles {
+        files,
+        key_password: rest_password(config),
+        reader: patroni.pid,
+        name_check: if is_insecure { NameCheck::Nowhere } else { name_check_of(patroni) },
+    }
+}
+
+fn name_check_of(patroni: &Patroni) -> NameCheck {
+    if patroni.reads_common_name() { NameCheck::AllNames } else { NameCheck::AlternativeNames }
+}
+
 pub(super) fn for_store(config: &PatroniConfig) -> TlsFiles {
     let Some((section, kind)) = store_of(config) else { return TlsFiles::default() };
     let key = |name: &str| format!("{section}.{name}");
     let is_unverified =
         kind == Store::Kubernetes || config.has(&key("verify")) && !config.flag(&key("verify"));
     let cacert = if is_unverified { None } else { config.file(&key("cacert")) };
-    let files = Certificates { cacert, cert: config.file(&key("cert")), key: config.file(&key("key")) };
+    let files = TlsPaths { cacert, cert: config.file(&key("cert")), key: config.file(&key("key")) };
     TlsFiles { files, key_password: config.text(&key("key_password")), ..TlsFiles::default() }
 }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
-use tokio_postgres::{Config, SimpleQueryMessage, SimpleQueryRow, error::Severity};
+use tokio_postgres::{SimpleQueryMessage, SimpleQueryRow, error::Severity};
 
 use super::{
     credentials::Programs,
@@ -13,8 +13,8 @@ use super::{
     server::START_TIME,
 };
 use crate::access::{
-    ConnectError, Connected, Connector, Operator, SecondAttempt, Server, UnusableMethod, connect, connector,
-    greet, of_description,
+    ConnectError, Connected, Operator, PostgresLogin, SecondAttempt, Server, UnusableMethod, connect, greet,
+    of_description,
 };
 use netsplit_model::{
     causes::in_a_line,
@@ -46,50 +46,48 @@ const POOLER_RECONNECTS: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
 pub(super) struct Login {
-    config: Config,
-    connector: Connector,
+    inner: PostgresLogin,
     /// Whether it goes on to a query.
     is_whole: bool,
 }
 
 impl Login {
-    fn new((mut config, mut connector): (Config, Connector)) -> Self {
-        config.application_name(APPLICATION);
-        connector.second_attempt = SecondAttempt::UnlessLoginFailed;
-        Self { config, connector, is_whole: false }
+    fn new(mut login: PostgresLogin) -> Self {
+        login.connector.second_attempt = SecondAttempt::UnlessLoginFailed;
+        Self { inner: login.named(APPLICATION), is_whole: false }
     }
 
     pub(super) fn of_patroni(login: &HbaLogin, host: &str, programs: &Programs<'_>) -> Result<Self, String> {
         let mut new = Self::new(programs.for_login(login, host)?);
-        new.connector.is_replication = login.database.is_none();
+        new.inner.connector.is_replication = login.database.is_none();
         Ok(new)
     }
 
     pub(super) fn of_client(login: &ClientLogin, operator: &Operator) -> Result<Self, String> {
         let mut new = Self::new(of_description(login, operator)?);
         if login.is_of_pooler {
-            new.connector.second_attempt = SecondAttempt::Never;
+            new.inner.connector.second_attempt = SecondAttempt::Never;
         }
         Ok(new)
     }
 
     pub(super) fn completed(mut self, password: Option<&Password>) -> Self {
         if let Some(Password(password)) = password {
-            self.config.password(password);
+            self.inner = self.inner.with_password(password);
         }
         Self { is_whole: true, ..self }
     }
 
     /// Returns the same login in several full packets, if it is one for replication.
     pub(super) fn in_large_packets(&self) -> Option<Self> {
-        let mut large = self.connector.is_replication.then(|| self.clone())?;
-        large.config.options(" ".repeat(PADDING));
+        let mut large = self.inner.connector.is_replication.then(|| self.clone())?;
+        large.inner = large.inner.with_options(&" ".repeat(PADDING));
         Some(large)
     }
 
     /// Makes only the handshake of TLS.
     pub(super) async fn try_tls(&self, server: Server) -> Outcome {
-        greet(&self.config, &self.connector, &server).await.map_or_else(of_connection, |()| Outcome::Open)
+        greet(&self.inner, &server).await.map_or_else(of_connection, |()| Outcome::Open)
     }
 
     pub(super) async fn try_at(&self, server: Server) -> Outcome {
@@ -105,7 +103,7 @@ impl Login {
     }
 
     async fn try_once(&self, server: Server) -> Outcome {
-        let connected = match connect(&self.config, &self.connector, server).await {
+        let connected = match connect(&self.inner, server).await {
             Ok(connected) => connected,
             Err(error) => return self.refusal(error),
         };
@@ -147,7 +145,7 @@ impl Login {
 
 /// Asks for TLS, and leaves without a login.
 pub(super) async fn try_greeting(server: Server) -> Outcome {
-    match greet(&Config::new(), &connector(), &server).await {
+    match greet(&PostgresLogin::default(), &server).await {
         // The server has answered, and netsplit lacks the certificates of the real client.
         Ok(()) | Err(ConnectError::Handshake(_)) => Outcome::Open,
         Err(error) => of_connection(error),

@@ -16,7 +16,6 @@ mod server;
 pub(crate) mod store;
 #[cfg(test)]
 mod tests;
-mod urllib3;
 
 #[cfg(test)]
 #[cfg(feature = "psql-tests")]

@@ -12,11 +12,9 @@ use std::{
     time::Duration,
 };
 
-use tokio_postgres::Config;
-
 use super::notes::Notes;
 use crate::{
-    access::{Access, SecondAttempt, connect},
+    access::{Access, PostgresLogin, SecondAttempt, connect},
     examine::patroni::rewind,
     observe::postgres::session::{OpenError, PostgresSession, as_its_owner},
     postmaster,
@@ -25,7 +23,7 @@ use crate::{
 use netsplit_host::{PatroniConfig, address_now, path_on};
 use netsplit_model::{
     cluster::{Inventory, Node},
-    paths::{Fingerprint, LoginKey, PostgresFacts},
+    paths::{LoginKey, PostgresFacts},
 };
 use netsplit_observe::timeout;
 
@@ -89,8 +87,7 @@ pub(super) struct Asked {
 
 /// A login, and where it goes.
 struct Way {
-    access: Access,
-    login: Config,
+    login: PostgresLogin,
     /// `None` for the Unix socket.
     address: Option<IpAddr>,
     /// Whether Patroni logs in exactly so.
@@ -111,7 +108,7 @@ pub(super) async fn ask(cluster: &Inventory, node: &Node) -> Asked {
                     break;
                 }
             }
-            Err(OpenError::NoLogin(words)) if way.is_patronis && way.login.get_password().is_some() => {
+            Err(OpenError::NoLogin(words)) if way.is_patronis && way.login.has_password() => {
                 asked.refusal_of_patroni = Some(words.clone());
                 asked.facts = Err(words);
             }
@@ -129,28 +126,26 @@ fn ways(cluster: &Inventory, node: &Node, config: Option<&PatroniConfig>) -> Vec
         let dynamic =
             rewind::dynamic(&Node { data_dir: config.path_in("postgresql.data_dir"), ..node.clone() });
         let dynamic = dynamic.unwrap_or_default();
-        let mut login = access.postgres();
-        login.dbname(rewind::database(config, &dynamic));
+        let login = access.postgres().with_database(&rewind::database(config, &dynamic));
         let addresses = rewind::local_ways_by("use_unix_socket", config, &dynamic);
         let address = addresses.first().copied().unwrap_or(Some(node.address));
-        all.push(Way { access: access.clone(), login: login.clone(), address, is_patronis: true });
+        all.push(Way { login: login.clone(), address, is_patronis: true });
         if address.is_some() {
-            all.push(Way { access, login, address: None, is_patronis: false });
+            all.push(Way { login, address: None, is_patronis: false });
         }
     }
     if cluster.postgres.is_some() || !has_patroni(cluster) {
-        let access = Access::of(cluster);
-        all.push(Way { login: access.postgres(), access, address: None, is_patronis: false });
+        all.push(Way { login: Access::of(cluster).postgres(), address: None, is_patronis: false });
     }
-    all.retain(|way| way.login.get_user().is_some());
+    all.retain(|way| way.login.user().is_some());
     all
 }
 
 /// Without a session, only the time of `pg_hba.conf` shows that the rules have changed.
 fn key_of_login(way: &Way, node: &Node, config: Option<&PatroniConfig>) -> LoginKey {
     let Way { login, address, .. } = way;
-    let password = Fingerprint::of_text(&String::from_utf8_lossy(login.get_password().unwrap_or_default()));
-    let parts = (&node.name, &node.transport, address, login.get_user(), login.get_dbname(), password);
+    let password = login.password_fingerprint();
+    let parts = (&node.name, &node.transport, address, login.user(), login.database(), password);
     let rules = hba_changed(node, config).map(|time| ("pg_hba.conf".to_owned(), Some(time)));
     LoginKey { login: format!("{parts:?}"), rules: BTreeMap::from_iter(rules) }
 }
@@ -183,15 +178,15 @@ async fn open_unless_refused(
 }
 
 async fn open(way: &Way, node: &Node) -> Result<PostgresSession, OpenError> {
-    let (mut login, (_, mut connector)) = (way.login.clone(), way.access.over_network());
+    let mut login = way.login.clone();
     let has_sent_password = Arc::new(AtomicBool::new(false));
-    connector.has_sent_password = Some(Arc::clone(&has_sent_password));
-    connector.second_attempt = SecondAttempt::UnlessLoginFailed;
-    let server = match way.address {
-        Some(address) => SocketAddr::new(address_now(address), node.postgres_port).into(),
-        None => as_its_owner(&postmaster::socket(node)?, &mut login),
+    login.connector.has_sent_password = Some(Arc::clone(&has_sent_password));
+    login.connector.second_attempt = SecondAttempt::UnlessLoginFailed;
+    let (login, server) = match way.address {
+        Some(address) => (login, SocketAddr::new(address_now(address), node.postgres_port).into()),
+        None => (login.at_socket_of_node(), as_its_owner(&postmaster::socket(node)?)),
     };
-    let mut connecting = pin!(connect(&login, &connector, server));
+    let mut connecting = pin!(connect(&login, server));
     let mut connected = timeout(ANSWER_TIMEOUT, &mut connecting).await;
     if connected.is_err() && has_sent_password.load(Ordering::Relaxed) {
         connected = timeout(REFUSAL_TIMEOUT, connecting).await;
@@ -219,9 +214,8 @@ mod tests {
             postgres_port: server.address.port(),
             ..Node::new("db1", Target::Local, server.address.ip())
         };
-        let mut login = Config::new();
-        login.user("postgres").ssl_mode(tokio_postgres::config::SslMode::Disable);
-        let way = Way { access: Access::default(), login, address: Some(node.address), is_patronis: true };
+        let login = PostgresLogin::plain("postgres", "postgres");
+        let way = Way { login, address: Some(node.address), is_patronis: true };
         let folder = tempfile::tempdir().unwrap();
         let (key, notes) = (key_of_login(&way, &node, None), Notes::in_folder(folder.path().join("notes")));
         for _ in 0..2 {

@@ -152,7 +152,7 @@ async fn first_answer<T: DeserializeOwned>(
 
 async fn answers<T: DeserializeOwned>(config: &PatroniConfig, endpoints: &[Endpoint], path: &str) -> Vec<T> {
     let Ok(tls) = for_store(config).tls(None) else { return Vec::new() };
-    let client = http(Some(&tls)).redirect(reqwest::redirect::Policy::none()).timeout(ANSWER_TIMEOUT).build();
+    let client = http(Some(&tls)).timeout(ANSWER_TIMEOUT).build();
     let Ok(client) = client else { return Vec::new() };
     let ask = async |endpoint| client.get(url(endpoint) + path).send().await?.json().await;
     join_all(endpoints.iter().map(ask)).await.into_iter().flatten().collect()

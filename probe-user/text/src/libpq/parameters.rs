@@ -164,7 +164,7 @@ pub enum AuthMethod {
 }
 
 impl AuthMethod {
-    pub(super) const ALL: [Self; 4] = [Self::None, Self::Password, Self::Md5, Self::Scram];
+    pub const ALL: [Self; 4] = [Self::None, Self::Password, Self::Md5, Self::Scram];
 
     /// Returns the method's name in `require_auth`.
     pub fn name(self) -> &'static str {

@@ -7,7 +7,7 @@ use percent_encoding::percent_decode_str;
 use super::Mistake;
 
 /// Names and values, without quotes and escapes.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Settings(BTreeMap<String, String>);
 
 impl Settings {
@@ -31,6 +31,12 @@ impl Settings {
     pub fn add(&mut self, name: &str, value: &str) {
         let (name, value) = by_usual_name((name.to_owned(), value.to_owned()));
         self.0.entry(name).or_insert(value);
+    }
+
+    /// Adds a setting, or replaces the one of this name.
+    pub fn set(&mut self, name: &str, value: &str) {
+        let (name, value) = by_usual_name((name.to_owned(), value.to_owned()));
+        self.0.insert(name, value);
     }
 
     /// Returns the settings that have a value.

@@ -65,7 +65,7 @@ impl Case<'_> {
             checks_usage: true,
             trusted: Some(read(self.trusted)),
             revoked: Revoked::default(),
-            hosts: vec![host.clone()],
+            other_names: Some(Vec::new()),
             algorithms: provider().signature_verification_algorithms,
         };
         let now = UnixTime::since_unix_epoch(Duration::from_secs(self.moment()));
@@ -243,7 +243,7 @@ fn no_bit_of_a_chain_can_change() {
         checks_usage: true,
         trusted: Some(vec![root]),
         revoked: Revoked::default(),
-        hosts: Vec::new(),
+        other_names: None,
         algorithms,
     };
     let accepts = |sent: &[CertificateDer<'_>]| {

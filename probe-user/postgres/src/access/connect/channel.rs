@@ -60,6 +60,9 @@ impl Channel {
         let mut socket = server.open(connector).await?;
         let transport = match server.name() {
             Some(name) if mode != SslMode::Disable => {
+                if let (SslMode::Require, Err(why)) = (mode, &connector.tls) {
+                    return Err(ConnectError::TlsFiles(why.clone()));
+                }
                 if negotiation == SslNegotiation::Direct || has_tls(&mut socket).await? {
                     begin_tls(socket, name, connector).await?
                 } else if mode == SslMode::Prefer {
@@ -143,9 +146,17 @@ async fn has_tls(socket: &mut Socket) -> Result<bool, ConnectError> {
 
 async fn begin_tls(socket: Socket, name: &str, connector: &Connector) -> Result<Transport, ConnectError> {
     let mut tls = connector.tls.clone().map_err(ConnectError::TlsFiles)?;
-    // Beside `hostaddr`, libpq takes any text for a host. The library needs a valid name, or an address.
     let no_name = IpAddr::from(Ipv4Addr::UNSPECIFIED).to_string();
-    let name = if connector.checks_name || ServerName::try_from(name).is_ok() { name } else { &no_name };
+    let name = match &connector.names {
+        Some(names) => {
+            tls = tls.comparing_names(&[&names.of_string[..], &names.of_nodes].concat());
+            names.host.as_deref().unwrap_or(name)
+        }
+        // Beside `hostaddr`, libpq takes any text for a host. The library needs a valid name, or an address.
+        None if ServerName::try_from(name).is_err() => &no_name,
+        None => name,
+    };
+    let mut tls = MakeRustlsConnect::new(tls.for_postgres(&connector.ssl));
     let Ok(tls) = MakeTlsConnect::<Socket>::make_tls_connect(&mut tls, name);
     Ok(Transport::Tls(Box::new(tls.connect(socket).await.map_err(ConnectError::Handshake)?)))
 }

@@ -1,10 +1,8 @@
 //! The logins that `netsplit paths` tries. An application's login is read on its host, and tried from other machines, too.
 
-use tokio_postgres::Config;
-
 use super::{
-    Connector, Destination, Operator, Own, client_of, connector_of, login_of, parameters, settings_of,
-    ssl::SslFiles,
+    Destination, Operator, OwnLogin, PostgresLogin, client_of, config_of, connector_of, parameters,
+    settings_of, ssl::SslFiles,
 };
 use netsplit_model::{
     libpq::{CertificateMode, Host, Parameters, SessionKind, Settings, SslMode},
@@ -28,15 +26,15 @@ const PORTABLE: [&str; 9] = [
 /// if the hosts are unknown.
 pub(in crate::access) fn described(
     text: &str,
-    own: Option<&Own<'_>>,
+    own: Option<&OwnLogin>,
     operator: &Operator,
 ) -> Result<ClientRoute, String> {
     let settings = settings_of(text, operator)?;
     let read = parameters(&settings)?;
     let client = match (&read.user, own) {
         (None, None) => Err("name its `user` and `dbname` in `connect`".to_owned()),
-        (None, own) => client_of(&read, own, operator),
-        (Some(_), _) => client_of(&read, None, operator),
+        (None, own) => client_of(&settings, own, operator),
+        (Some(_), _) => client_of(&settings, None, operator),
     };
     Ok(ClientRoute {
         hosts: Endpoint::of_hosts(read.hosts()),
@@ -60,15 +58,15 @@ fn logins(
     let mut files = SslFiles::default();
     if read.ssl.mode != Some(SslMode::Disable) {
         // The application can run as another user, who has other files.
-        destination.connector.tls.as_ref().map_err(Clone::clone)?;
-        files = SslFiles::find(read, operator)?;
+        destination.login.connector.tls.as_ref().map_err(Clone::clone)?;
+        files = SslFiles::find(read, SslFiles::are_at_home(read), operator)?;
     }
     let mut all = Vec::new();
     for (host, login) in destination.hosts_in_order().into_iter().filter(|(host, _)| !host.is_socket()) {
-        let password = login.get_password().map(String::from_utf8_lossy);
+        let password = login.config.get_password().map(String::from_utf8_lossy);
         let login = ClientLogin {
-            user: login.get_user().unwrap_or_default().to_owned(),
-            database: login.get_dbname().unwrap_or_default().to_owned(),
+            user: login.user().unwrap_or_default().to_owned(),
+            database: login.database().unwrap_or_default().to_owned(),
             settings: portable_settings(settings, read, &host).into_iter().collect(),
             trust: files.trust.clone(),
             certificate_of: files.cert.is_some().then(|| Password(text.to_owned())),
@@ -90,10 +88,7 @@ fn portable_settings(settings: &Settings, read: &Parameters, host: &Host) -> Vec
 }
 
 /// Makes a login usable that another agent may have described. It has no password.
-pub(crate) fn of_description(
-    login: &ClientLogin,
-    operator: &Operator,
-) -> Result<(Config, Connector), String> {
+pub(crate) fn of_description(login: &ClientLogin, operator: &Operator) -> Result<PostgresLogin, String> {
     let mut settings = Settings::default();
     settings.add("user", &login.user);
     settings.add("dbname", &login.database);
@@ -103,14 +98,19 @@ pub(crate) fn of_description(
     let read = parameters(&settings)?;
     let mut files = SslFiles::default();
     if let Some(Password(text)) = &login.certificate_of {
-        files = SslFiles::find(&super::read(text, operator)?, operator)?;
+        let written = super::read(text, operator)?;
+        files = SslFiles::find(&written, SslFiles::are_at_home(&written), operator)?;
     }
     files.trust.clone_from(&login.trust);
-    Ok((login_of(&read, None), connector_of(&read, Ok(files), None)?))
+    Ok(PostgresLogin {
+        config: config_of(&read, None),
+        connector: connector_of(&read, files.load_as_libpq(&read))?,
+    })
 }
 
-/// Returns the login of a program on this host that gives libpq these settings. It has no password.
-pub(crate) fn of_program(settings: &Settings, operator: &Operator) -> Result<(Config, Connector), String> {
+/// Returns the login of a program on this host that gives libpq these settings.
+pub(crate) fn of_program(settings: &Settings, operator: &Operator) -> Result<PostgresLogin, String> {
     let read = parameters(settings)?;
-    Ok((login_of(&read, None), connector_of(&read, SslFiles::find(&read, operator), None)?))
+    let tls = SslFiles::find(&read, true, operator).and_then(|files| files.load_as_libpq(&read));
+    Ok(PostgresLogin { config: config_of(&read, None), connector: connector_of(&read, tls)? })
 }

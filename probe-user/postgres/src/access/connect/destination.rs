@@ -2,13 +2,12 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
-use tokio_postgres::{Config, config};
-
-use super::{Connector, Server};
+use super::{PostgresLogin, Server};
 use netsplit_host::{address_now, lookup_host, with_addresses_now};
 use netsplit_model::{
     clients::Patience,
-    libpq::{Host, SessionKind},
+    cluster::Node,
+    libpq::{Host, SessionKind, Settings},
 };
 
 /// How long an application waits for one host, if its connection string does not say it.
@@ -17,12 +16,14 @@ pub(crate) const CONNECT: Duration = Duration::from_secs(2);
 /// A connection string that is ready for use on this host.
 #[derive(Clone)]
 pub(crate) struct Destination {
-    /// The login. Its hosts, timeouts and `target_session_attrs` are not used.
-    pub(crate) login: Config,
-    pub(crate) connector: Connector,
+    pub(crate) login: PostgresLogin,
+    /// The settings of the string and of its service, with those that came with a borrowed password.
+    pub(super) settings: Settings,
     pub(super) hosts: Vec<Host>,
     /// What the password file has for each of the hosts.
     pub(super) passwords: Vec<Option<String>>,
+    /// The names of the inventory's nodes.
+    pub(super) node_names: Vec<String>,
     pub(crate) wanted: SessionKind,
     pub(super) is_balanced: bool,
     /// How long each address may take, the login included. The default is [`CONNECT`].
@@ -32,23 +33,17 @@ pub(crate) struct Destination {
 }
 
 impl Destination {
-    /// Returns the way to any server at the hosts of `config`, which each have a port.
-    pub(crate) fn of(config: &Config, connector: &Connector) -> Self {
-        let hosts = config.get_hosts().iter().zip(config.get_ports()).map(|(host, &port)| {
-            let name = match host {
-                config::Host::Tcp(name) => name.clone(),
-                config::Host::Unix(folder) => folder.display().to_string(),
-            };
-            Host { name, address: None, port }
-        });
+    /// Returns the way to a node's own PostgreSQL, whatever its role is.
+    pub(crate) fn of_node(login: PostgresLogin, node: &Node) -> Self {
         Self {
-            login: config.clone(),
-            connector: connector.clone(),
-            hosts: hosts.collect(),
+            login: login.at_node(node),
+            settings: Settings::default(),
+            hosts: vec![Host { name: node.address.to_string(), address: None, port: node.postgres_port }],
             passwords: Vec::new(),
+            node_names: Vec::new(),
             wanted: SessionKind::Any,
             is_balanced: false,
-            patience: config.get_connect_timeout().map(|limit| Patience(Some(*limit))),
+            patience: None,
             tries_all_hosts: true,
         }
     }
@@ -61,26 +56,33 @@ impl Destination {
     }
 
     /// Returns the login for a server of the inventory that the string does not name, such as the leader after a run. A cluster's nodes
-    /// have the same passwords.
-    pub(crate) fn login_elsewhere(&self) -> Config {
+    /// have the same passwords. Under `verify-full`, the certificate must be for a host of the string, or for a node's name.
+    pub(crate) fn login_elsewhere(&self) -> PostgresLogin {
         let mut login = self.login.clone();
         if let Some(password) = self.passwords.iter().flatten().next() {
-            login.password(password);
+            login = login.with_password(password);
+        }
+        if let Some(names) = &mut login.connector.names {
+            let hosts = self.hosts.iter().filter(|host| !host.is_socket());
+            let hosts: Vec<_> = hosts.map(|host| host.name.clone()).collect();
+            names.host = hosts.first().cloned();
+            names.of_string.extend(hosts);
+            names.of_nodes.extend_from_slice(&self.node_names);
         }
         login
     }
 
     /// Returns the hosts in the order for one connection.
-    pub(crate) fn each_host(&self) -> Vec<(Host, Config)> {
+    pub(crate) fn each_host(&self) -> Vec<(Host, PostgresLogin)> {
         self.ordered(self.hosts_in_order())
     }
 
     /// Returns the hosts in the order of the string, each with its login, and with today's addresses of pods.
-    pub(super) fn hosts_in_order(&self) -> Vec<(Host, Config)> {
+    pub(super) fn hosts_in_order(&self) -> Vec<(Host, PostgresLogin)> {
         let with_login = |(place, host): (usize, &Host)| {
             let mut login = self.login.clone();
             if let Some(Some(password)) = self.passwords.get(place) {
-                login.password(password);
+                login = login.with_password(password);
             }
             let (name, address) = (with_addresses_now(&host.name), host.address.map(address_now));
             (Host { name, address, port: host.port }, login)

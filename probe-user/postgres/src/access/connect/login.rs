@@ -12,28 +12,27 @@ use std::{
 
 use tokio_postgres::{
     CancelToken, Client, Config, Connection,
-    config::{SslMode, SslNegotiation},
+    config::{ChannelBinding, SslMode, SslNegotiation},
     error::SqlState,
 };
-use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
-    ConnectError, Server, Tls, UnusableMethod,
+    ConnectError, Names, PostgresLogin, Server, Tls, UnusableMethod,
     channel::{AsItIs, Channel},
     method::Request,
 };
-use netsplit_model::libpq::{AuthMethod, Tcp};
+use netsplit_model::libpq::{self, AuthMethod, Ssl, Tcp};
 
 /// What a connection needs beside the login: certificates, the options of its socket, and what the server must prove.
 #[derive(Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
 pub(crate) struct Connector {
     /// An error says why the client cannot use its files. That matters only at a server with TLS.
-    pub(super) tls: Result<MakeRustlsConnect, String>,
-    /// Whether the server's certificate must have the name of its host.
-    pub(super) checks_name: bool,
-    /// Whether `SslMode::Prefer` stands for `allow`.
-    pub(super) is_plain_first: bool,
+    pub(super) tls: Result<Tls, String>,
+    pub(super) ssl: Arc<Ssl>,
+    /// The names that the server's certificate may have instead of its host's. `None` if names are not compared.
+    pub(super) names: Option<Names>,
+    /// Whether a server that asks for no password need not meet `require_auth` and `channel_binding`.
+    pub(super) accepts_trust: bool,
     pub(crate) second_attempt: SecondAttempt,
     pub(crate) is_replication: bool,
     /// A flag that each login sets when the server asks for a password, and gets it.
@@ -57,27 +56,32 @@ pub(crate) enum SecondAttempt {
 }
 
 impl Connector {
-    /// Returns the connector with these certificates, and libpq's defaults.
-    pub(in crate::access) fn new(tls: &Tls) -> Self {
-        Self {
-            tls: Ok(MakeRustlsConnect::new(tls.config())),
-            checks_name: false,
-            is_plain_first: false,
-            second_attempt: SecondAttempt::AfterRefusal,
-            is_replication: false,
-            has_sent_password: None,
-            tcp: Tcp::default(),
-            is_of_observer: false,
-            peer: None,
-            forbidden_methods: Arc::default(),
-        }
+    pub(in crate::access) fn has_certificate(&self) -> bool {
+        self.tls.as_ref().is_ok_and(Tls::has_certificate)
+    }
+
+    /// Returns whether `SslMode::Prefer` stands for `allow`.
+    fn is_plain_first(&self) -> bool {
+        self.ssl.mode == Some(libpq::SslMode::Allow)
     }
 }
 
-/// Returns the connector that accepts every certificate, as libpq does with `sslmode=require`.
-pub(crate) fn connector() -> Connector {
-    static CONNECTOR: LazyLock<Connector> = LazyLock::new(|| Connector::new(&Tls::default()));
-    CONNECTOR.clone()
+/// Returns the connector with libpq's defaults. It accepts every certificate.
+pub(super) fn connector() -> Connector {
+    static TLS: LazyLock<Tls> = LazyLock::new(Tls::default);
+    Connector {
+        tls: Ok(TLS.clone()),
+        ssl: Arc::default(),
+        names: None,
+        accepts_trust: false,
+        second_attempt: SecondAttempt::AfterRefusal,
+        is_replication: false,
+        has_sent_password: None,
+        tcp: Tcp::default(),
+        is_of_observer: false,
+        peer: None,
+        forbidden_methods: Arc::default(),
+    }
 }
 
 /// A session that has logged in.
@@ -149,7 +153,10 @@ impl Reconnect {
         self.mode = if channel.has_tls() { SslMode::Require } else { SslMode::Disable };
         let ends = |error| Failure { error, is_refusal: false };
         let request = Request::read(channel.start(self.parameters(login)).await.map_err(ends)?);
+        let is_trusted = self.connector.accepts_trust
+            && request.is_some_and(|request| request.method == Ok(AuthMethod::None));
         if let Some(request) = request
+            && !is_trusted
             && let Err(why) = request.check(login, &self.connector.forbidden_methods, channel.has_tls())
         {
             let _ = channel.leave().await;
@@ -161,6 +168,9 @@ impl Reconnect {
         }
         let mut login = login.clone();
         login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
+        if is_trusted {
+            login.channel_binding(ChannelBinding::Disable);
+        }
         match login.connect_raw(channel, AsItIs).await {
             Ok((client, connection)) => Ok(Connected { client, connection, reconnect: self.clone() }),
             Err(error) => {
@@ -199,7 +209,7 @@ impl Reconnect {
             return None;
         }
         match self.mode {
-            _ if self.connector.is_plain_first => Some(SslMode::Require),
+            _ if self.connector.is_plain_first() => Some(SslMode::Require),
             // The server has no TLS.
             SslMode::Disable => None,
             _ => Some(SslMode::Disable),
@@ -208,13 +218,10 @@ impl Reconnect {
 }
 
 /// Connects and logs in. The caller must limit the time. `sslmode=prefer` begins with TLS, and `allow` without it.
-pub(crate) async fn connect(
-    login: &Config,
-    connector: &Connector,
-    server: Server,
-) -> Result<Connected, ConnectError> {
+pub(crate) async fn connect(login: &PostgresLogin, server: Server) -> Result<Connected, ConnectError> {
+    let PostgresLogin { config: login, connector } = login;
     let mode = match login.get_ssl_mode() {
-        SslMode::Prefer if connector.is_plain_first => SslMode::Disable,
+        SslMode::Prefer if connector.is_plain_first() => SslMode::Disable,
         mode => mode,
     };
     let mut way =
@@ -244,10 +251,7 @@ fn more_telling(first: ConnectError, second: ConnectError) -> ConnectError {
 }
 
 /// Makes the handshake of TLS that a login would begin with, and leaves.
-pub(crate) async fn greet(
-    login: &Config,
-    connector: &Connector,
-    server: &Server,
-) -> Result<(), ConnectError> {
+pub(crate) async fn greet(login: &PostgresLogin, server: &Server) -> Result<(), ConnectError> {
+    let PostgresLogin { config: login, connector } = login;
     Channel::open(server, connector, login.get_ssl_mode(), login.get_ssl_negotiation()).await?.leave().await
 }

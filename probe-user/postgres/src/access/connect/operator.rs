@@ -49,7 +49,7 @@ impl Operator {
         Self { variables, home: home.into(), reader: pid }
     }
 
-    pub(super) fn system_authorities(&self) -> Option<PathBuf> {
+    pub(in crate::access) fn system_authorities(&self) -> Option<PathBuf> {
         let named = self.variable(AUTHORITIES).map(PathBuf::from);
         named.or_else(|| SYSTEM_AUTHORITIES.iter().map(PathBuf::from).find(|file| file.exists()))
     }
@@ -73,7 +73,7 @@ impl Operator {
     }
 
     #[cfg(test)]
-    pub(super) fn sample(home: &Path, variables: &[(&str, &str)]) -> Self {
+    pub(in crate::access) fn sample(home: &Path, variables: &[(&str, &str)]) -> Self {
         let variables = variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
         Self { variables, home: Some(home.to_owned()).into(), reader: None }
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{Operator, settings_of};
 use crate::access::Access;
 use netsplit_host::secrets::learn_password;
 use netsplit_model::{
@@ -63,8 +62,9 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
     let (destination, _) = access.client(&connect)?;
     let (hosts, logins): (Vec<_>, Vec<_>) = destination.each_host().into_iter().unzip();
     // A URL has one password. If the password file has different ones, the application has to read it itself.
-    let has_one_password = logins.iter().all(|login| login.get_password() == logins[0].get_password());
-    let password = logins.first().filter(|_| has_one_password).and_then(tokio_postgres::Config::get_password);
+    let has_one_password =
+        logins.iter().all(|login| login.config.get_password() == logins[0].config.get_password());
+    let password = logins.first().filter(|_| has_one_password).and_then(|login| login.config.get_password());
     let login = &destination.login;
     let mut settings = Settings::default();
     settings.add("host", &hosts.iter().map(name_of).collect::<Vec<_>>().join(","));
@@ -73,13 +73,11 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
         let address = |host: &Host| host.address.map_or_default(|address| address.to_string());
         settings.add("hostaddr", &hosts.iter().map(address).collect::<Vec<_>>().join(","));
     }
-    settings.add("user", login.get_user().unwrap_or_default());
+    settings.add("user", login.user().unwrap_or_default());
     settings.add("password", &String::from_utf8_lossy(password.unwrap_or_default()));
-    settings.add("dbname", login.get_dbname().unwrap_or_default());
-    for (name, value) in settings_of(&connect, Operator::of_this_process())?
-        .iter()
-        .filter(|(name, _)| !NOT_IN_QUERY.contains(name))
-    {
+    settings.add("dbname", login.database().unwrap_or_default());
+    // The application gets the conditions of a borrowed password, too.
+    for (name, value) in destination.settings.iter().filter(|(name, _)| !NOT_IN_QUERY.contains(name)) {
         settings.add(name, value);
     }
     if let Some(password) = settings.get("password") {
@@ -87,7 +85,7 @@ pub(crate) fn route(cluster: &Inventory, access: &Access) -> Result<Route, Strin
     }
 
     let mut variables = BTreeMap::new();
-    if access.is_lab {
+    if access.own.is_lab {
         // A lab's servers have no TLS, which some drivers require by default.
         variables.insert("PGSSLMODE".to_owned(), "disable".to_owned());
     }
@@ -122,7 +120,7 @@ fn ports(all: impl Iterator<Item = u16>, separator: &str) -> String {
     all.join(separator)
 }
 
-fn variable_of(parameter: &str) -> Option<&'static str> {
+pub(in crate::access) fn variable_of(parameter: &str) -> Option<&'static str> {
     let name = match parameter {
         "dbname" => "PGDATABASE".to_owned(),
         "application_name" => "PGAPPNAME".to_owned(),
@@ -157,14 +155,14 @@ fn url(hosts: &[Host], settings: &Settings) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::access::OwnLogin;
     use netsplit_model::cluster::{Target, Timings};
 
     fn variables(connect: &str) -> BTreeMap<String, String> {
         let node = |name, last| Node::new(name, Target::Local, [127, 0, 0, last].into());
         let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![node("a", 1), node("b", 2)]);
         cluster.client = Some(toml::from_str(&format!("connect = '{connect}'")).unwrap());
-        let mut access = Access::default();
-        access.postgres.user("shop").password("p@ss/w:rd");
+        let access = Access { own: OwnLogin::named("shop", "p@ss/w:rd", "postgres"), ..Access::default() };
         route(&cluster, &access).unwrap().variables
     }
 

@@ -6,16 +6,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustls::pki_types::ServerName;
-
 use super::operator::Operator;
 use netsplit_model::{
     causes::in_a_line,
-    cluster::Certificates,
     libpq::{CertificateMode, Parameters, Ssl, SslMode},
     paths::Trust,
 };
-use netsplit_tls::{Revoked, Tls};
+use netsplit_tls::{Revoked, Tls, TlsPaths};
 
 /// The files with the authorities that the system trusts, on Debian, Red Hat, SUSE and Alpine.
 pub(crate) const SYSTEM_AUTHORITIES: [&str; 4] = [
@@ -36,12 +33,16 @@ pub(super) struct SslFiles {
 }
 
 impl SslFiles {
-    pub(super) fn find(read: &Parameters, operator: &Operator) -> Result<Self, String> {
+    /// Returns whether a client looks in `~/.postgresql`. The operator's own files must not break the connection strings that netsplit
+    /// makes itself. These have none of the three settings.
+    pub(super) fn are_at_home(read: &Parameters) -> bool {
+        read.user.is_some()
+            || read.ssl.mode >= Some(SslMode::Require)
+            || read.ssl.certificate_mode == CertificateMode::Require
+    }
+
+    pub(super) fn find(read: &Parameters, uses_home: bool, operator: &Operator) -> Result<Self, String> {
         let ssl = &read.ssl;
-        // The operator's own files must not break the connection strings that netsplit makes itself. These have none of the three.
-        let uses_home = read.user.is_some()
-            || ssl.mode >= Some(SslMode::Require)
-            || ssl.certificate_mode == CertificateMode::Require;
         let in_home =
             |name: &str| if uses_home { operator.in_home(&format!(".postgresql/{name}")) } else { None };
         let trust = read_trust(ssl, operator, &in_home)?;
@@ -54,8 +55,14 @@ impl SslFiles {
         Ok(Self { trust, cert, key, key_password: ssl.password.clone() })
     }
 
+    /// Loads the files, unless libpq would refuse them.
+    pub(super) fn load_as_libpq(&self, read: &Parameters) -> Result<Tls, String> {
+        self.check_key()?;
+        Ok(self.load(read.ssl.certificate_mode)?.needing_roots())
+    }
+
     /// Refuses a key as libpq does. A key of root may be open to its group.
-    pub(super) fn check_key(&self) -> Result<(), String> {
+    fn check_key(&self) -> Result<(), String> {
         let Some(cert) = &self.cert else { return Ok(()) };
         let Some(key) = &self.key else { return Err(format!("libpq finds no key for {}", cert.display())) };
         let Ok(about) = fs::metadata(key) else { return Ok(()) };
@@ -67,22 +74,18 @@ impl SslFiles {
     }
 
     /// Loads the certificate and its key.
-    pub(super) fn load(&self, read: &Parameters) -> Result<Tls, String> {
-        if read.ssl.certificate_mode == CertificateMode::Require && self.cert.is_none() {
+    pub(super) fn load(&self, mode: CertificateMode) -> Result<Tls, String> {
+        if mode == CertificateMode::Require && self.cert.is_none() {
             let fix = "`sslcert` must name a file on the host where the client runs";
             return Err(format!("`sslcertmode=require` needs the client's certificate; {fix}"));
-        }
-        let mut names = Vec::new();
-        if read.ssl.mode == Some(SslMode::VerifyFull) {
-            names.extend(read.hosts().into_iter().flat_map(|host| ServerName::try_from(host.name)));
         }
         let unusable = |error| {
             let fix =
                 "netsplit reads `sslrootcert`, `sslcert` and `sslkey` on the host where the client runs";
             format!("{}; {fix}", in_a_line(&error))
         };
-        let own = Certificates { cacert: None, cert: self.cert.clone(), key: self.key.clone() };
-        let tls = Tls::with(&own, self.key_password.as_deref(), names).map_err(unusable)?;
+        let own = TlsPaths { cacert: None, cert: self.cert.clone(), key: self.key.clone() };
+        let tls = Tls::new(&own, self.key_password.as_deref()).map_err(unusable)?;
         let Some(Trust { authorities, revocations }) = &self.trust else { return Ok(tls) };
         Ok(tls.trusting(authorities).map_err(unusable)?.refusing(Revoked::in_pem(revocations.as_deref())))
     }
@@ -94,11 +97,7 @@ fn read_trust(
     operator: &Operator,
     in_home: &dyn Fn(&str) -> Option<PathBuf>,
 ) -> Result<Option<Trust>, String> {
-    let root = if ssl.trusts_system {
-        operator.system_authorities()
-    } else {
-        ssl.root.clone().or_else(|| in_home("root.crt"))
-    };
+    let root = authority_file(ssl, operator, in_home);
     let file = match root {
         Some(file) if file.exists() => file,
         _ if ssl.mode >= Some(SslMode::VerifyCa) => return Err(no_authority(root.as_deref())),
@@ -106,13 +105,29 @@ fn read_trust(
     };
     operator.check_readable(&file)?;
     let content = fs::read(&file).map_err(|error| format!("{} cannot be read: {error}", file.display()))?;
-    // The usual list counts only if the settings name neither a file nor a folder.
-    let list =
-        if ssl.crl.is_none() && ssl.crl_folder.is_none() { in_home("root.crl") } else { ssl.crl.clone() };
+    let list = list_file(ssl, in_home);
     Ok(Some(Trust {
         authorities: only_certificates(&String::from_utf8_lossy(&content)),
         revocations: Revoked::pem_of_files(list.as_deref(), ssl.crl_folder.as_deref(), Some(&file)),
     }))
+}
+
+/// Returns where libpq looks for the authorities.
+pub(super) fn authority_file(
+    ssl: &Ssl,
+    operator: &Operator,
+    in_home: &dyn Fn(&str) -> Option<PathBuf>,
+) -> Option<PathBuf> {
+    if ssl.trusts_system {
+        operator.system_authorities()
+    } else {
+        ssl.root.clone().or_else(|| in_home("root.crt"))
+    }
+}
+
+/// Returns where libpq looks for a revocation list. The usual one counts only if the settings name neither a file nor a folder.
+pub(super) fn list_file(ssl: &Ssl, in_home: &dyn Fn(&str) -> Option<PathBuf>) -> Option<PathBuf> {
+    if ssl.crl.is_none() && ssl.crl_folder.is_none() { in_home("root.crl") } else { ssl.crl.clone() }
 }
 
 /// Says that the file of the authorities is missing, and what to do.
@@ -128,7 +143,7 @@ fn no_authority(root: Option<&Path>) -> String {
 }
 
 /// A file of authorities can have a key, too.
-fn only_certificates(pem: &str) -> String {
+pub(super) fn only_certificates(pem: &str) -> String {
     let sections = pem.split_inclusive("-----END CERTIFICATE-----");
     let certificates =
         sections.filter_map(|section| section.get(section.rfind("-----BEGIN CERTIFICATE-----")?..));

@@ -17,9 +17,9 @@ const STARTING: &[u8] = b"E\0\0\0\x17SFATAL\0C57P03\0Mno\0\0";
 
 /// Reads a string with netsplit's own login. `SAMPLES` in it stands for the folder of the tests' certificates.
 fn read_in(text: &str, is_lab: bool) -> Result<Destination, String> {
-    let mut login = Config::new();
-    login.user("netsplit").password("secret").dbname("postgres").ssl_mode(SslMode::Disable);
-    let (own, operator) = (Own { login: &login, tls: None, is_lab }, Operator::sample("/none".as_ref(), &[]));
+    let mut own = OwnLogin::named("netsplit", "secret", "postgres");
+    own.is_lab = is_lab;
+    let operator = Operator::sample("/none".as_ref(), &[]);
     client(&text.replace("SAMPLES", SAMPLES), &own, &operator).map(|(to, _)| to)
 }
 
@@ -67,11 +67,11 @@ fn connection_strings_of_applications() {
         ),
     ] {
         let Destination { login, hosts: all, .. } = read_in(text, true).expect(text);
-        let read = (all.len(), login.get_user(), login.get_dbname(), login.get_ssl_mode());
+        let read = (all.len(), login.user(), login.database(), login.config.get_ssl_mode());
         assert_eq!(read, (hosts, Some(user), Some(database), tls), "{text}");
     }
     let outside_a_lab = read_in("host=pooler", false).expect("a good string");
-    assert_eq!(outside_a_lab.login.get_ssl_mode(), SslMode::Prefer, "as libpq");
+    assert_eq!(outside_a_lab.login.config.get_ssl_mode(), SslMode::Prefer, "as libpq");
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn what_only_the_host_knows_is_refused_there() {
 async fn the_kernel_gets_the_options_in_the_units_of_libpq() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let open = async |settings: &str| {
-        let options = read_in(&format!("host=a {settings}"), true).unwrap().connector.tcp;
+        let options = read_in(&format!("host=a {settings}"), true).unwrap().login.connector.tcp;
         socket::by_tcp(listener.local_addr().unwrap(), options, false).await.unwrap()
     };
     let all = "tcp_user_timeout=1500 keepalives_idle=5 keepalives_interval=2 keepalives_count=3";
@@ -118,7 +118,7 @@ async fn log_in(text: &str) -> Result<Connected, String> {
     let to = read_in(text, false)?;
     let (host, login) = to.each_host().remove(0);
     let server = to.servers_of(&host).await.unwrap().remove(0);
-    connect(&login, &to.connector, server).await.map_err(|error| in_a_line(&error))
+    connect(&login, server).await.map_err(|error| in_a_line(&error))
 }
 
 fn at(address: SocketAddr, settings: &str) -> String {
@@ -170,8 +170,7 @@ async fn a_server_whose_tls_netsplit_cannot_speak_gets_no_password_without_it() 
         };
         let to = read_in("host=a", false).unwrap();
         let both = Server::Opened { name: Some("a".to_owned()), open: Arc::new(open) };
-        let said =
-            connect(&to.login, &to.connector, both).await.err().map_or_default(|error| in_a_line(&error));
+        let said = connect(&to.login, both).await.err().map_or_default(|error| in_a_line(&error));
         assert!(said.contains(error) && said.is_empty() == error.is_empty(), "{said}");
         assert_eq!(reports.iter().collect::<Vec<_>>(), ["plain"]);
     }
@@ -214,7 +213,7 @@ async fn a_server_behind_a_unix_socket_must_run_as_the_required_user() {
     let address = unix::net::SocketAddr::from_abstract_name(format!("{name}/.s.PGSQL.5432")).unwrap();
     let _listener = unix::net::UnixListener::bind_addr(&address).unwrap();
     let to = read_in(&format!("host=@{name} requirepeer=root"), false).unwrap();
-    assert_eq!(to.connector.peer, Some(0));
+    assert_eq!(to.login.connector.peer, Some(0));
     let server = to.servers_of(&to.hosts[0]).await.unwrap().remove(0);
     let own = rustix::process::geteuid().as_raw();
     for (peer, is_accepted) in [(own, true), (own + 1, false)] {

@@ -19,7 +19,7 @@ use std::{
     time::Duration,
 };
 
-use reqwest::{Url, redirect::Policy};
+use reqwest::Url;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::UnixStream,
@@ -238,8 +238,7 @@ async fn show_stat(socket: &Path) -> io::Result<Vec<u8>> {
 /// Asks a statistics page for its CSV, from the network of this target.
 async fn get(target: &Target, url: &str, login: Option<&Login>) -> io::Result<Vec<u8>> {
     let url = HttpEndpoint::parse(url).to_url().map_err(io::Error::other)?;
-    let client =
-        http(None).timeout(2 * ANSWER_TIMEOUT).redirect(Policy::none()).build().map_err(io::Error::other)?;
+    let client = http(None).timeout(2 * ANSWER_TIMEOUT).build().map_err(io::Error::other)?;
     let mut request = client.get(format!("{url};csv"));
     if let Some(Login { user, password }) = login {
         request = request.basic_auth(user, Some(password));

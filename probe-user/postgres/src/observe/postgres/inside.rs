@@ -19,14 +19,14 @@
 use std::{pin::pin, time::Duration};
 
 use tokio::time::Instant;
-use tokio_postgres::{Config, SimpleQueryRow};
+use tokio_postgres::SimpleQueryRow;
 
 use super::{
     paced::Paced,
     session::{OpenError, PostgresSession, StatementError},
 };
 use crate::{
-    access::{Access, OBSERVER},
+    access::{Access, OBSERVER, PostgresLogin},
     postmaster::{data_dir_by_socket, socket, waits_for_sessions},
 };
 use netsplit_host::Process;
@@ -152,7 +152,7 @@ pub(crate) struct PostgresInside {
 
 /// The observer's session, and what it needs to open the next one.
 struct Asker {
-    config: Config,
+    login: PostgresLogin,
     session: Option<PostgresSession>,
     /// The highest timeline that this session has seen in recovery. The control file lags behind the received WAL, and
     /// a server in recovery never returns to an older timeline.
@@ -170,10 +170,10 @@ struct States {
 
 impl PostgresInside {
     pub(crate) fn new(reporter: &Reporter, node: &Node, access: &Access) -> Self {
-        let config = access.postgres().application_name(OBSERVER).clone();
+        let login = access.postgres().named(OBSERVER);
         Self {
             node: node.clone(),
-            asker: Asker { config, session: None, followed: 0 },
+            asker: Asker { login, session: None, followed: 0 },
             states: States {
                 role: None,
                 inside: reporter.subject(Some(&node.name), Source::Postgres),
@@ -350,10 +350,9 @@ impl Asker {
         }
         let socket = socket(node)?;
         let limit = 2 * WAITS * ANSWER_TIMEOUT;
-        let session =
-            PostgresSession::open_inside(&self.config, &socket, limit).await.inspect_err(|why| {
-                tracing::debug!(?why, "PostgreSQL does not answer over its socket");
-            })?;
+        let session = PostgresSession::open_inside(&self.login, &socket, limit).await.inspect_err(|why| {
+            tracing::debug!(?why, "PostgreSQL does not answer over its socket");
+        })?;
         self.followed = 0;
         let session = self.session.insert(session);
         let first = async {

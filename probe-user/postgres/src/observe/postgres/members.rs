@@ -1,14 +1,16 @@
 //! Asks the nodes by SQL which of them is the primary, and which cluster they form. Under Patroni, Patroni says both.
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio_postgres::Config;
 
 use super::session::PostgresSession;
-use crate::access::{Access, Connector};
+use crate::access::{Access, PostgresLogin};
 use crate::system::has_patroni;
-use netsplit_model::{clients::ClusterIdentity, cluster::Inventory};
+use netsplit_model::{
+    clients::ClusterIdentity,
+    cluster::{Inventory, Node},
+};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -19,8 +21,8 @@ const ASK: &str = "SELECT system_identifier, current_setting('cluster_name'), \
 /// The nodes, as they are reached over the network.
 #[derive(Clone)]
 pub(crate) struct Members {
-    login: (Config, Connector),
-    nodes: Vec<(String, IpAddr, u16)>,
+    login: PostgresLogin,
+    nodes: Vec<Node>,
 }
 
 /// What a node says of itself.
@@ -38,26 +40,17 @@ impl Members {
     pub(crate) fn of(cluster: &Inventory, access: &Access) -> Option<Self> {
         (cluster.profile().has("[postgres]") && !has_patroni(cluster)).then(|| Self {
             login: access.of_observer(),
-            nodes: cluster
-                .nodes_with_data()
-                .map(|node| (node.name.clone(), node.address, node.postgres_port))
-                .collect(),
+            nodes: cluster.nodes_with_data().cloned().collect(),
         })
     }
 
     /// Asks all nodes at the same time.
     pub(crate) async fn ask(&self) -> Answers {
-        join_all(
-            self.nodes
-                .iter()
-                .map(async |(name, address, port)| (name.clone(), self.ask_one(*address, *port).await)),
-        )
-        .await
+        join_all(self.nodes.iter().map(async |node| (node.name.clone(), self.ask_one(node).await))).await
     }
 
-    async fn ask_one(&self, address: IpAddr, port: u16) -> Result<Member, String> {
-        let (mut config, tls) = self.login.clone();
-        let session = PostgresSession::open(config.host(address.to_string()).port(port), &tls).await?;
+    async fn ask_one(&self, node: &Node) -> Result<Member, String> {
+        let session = PostgresSession::open_at(&self.login, node).await?;
         let rows = session.run_within(ANSWER_TIMEOUT, ASK).await?;
         session.close();
         let column = |index: usize| rows.first().and_then(|row| row.try_get(index).ok().flatten());

@@ -10,11 +10,11 @@
 use std::{io, net::SocketAddr, time::Duration};
 
 use tokio::{sync::watch, time::sleep};
-use tokio_postgres::{Client, Config};
+use tokio_postgres::Client;
 
 use super::refused_logins::unless_refused;
 use crate::{
-    access::{Access, ConnectError, Connected, Connector, connect},
+    access::{Access, ConnectError, Connected, PostgresLogin, connect},
     observe::reach::port_state,
 };
 use netsplit_host::{address_now, socket_address_now};
@@ -39,10 +39,8 @@ const CLOSED: &str = "closed the session";
 
 /// The observer that keeps a session with one node.
 pub(crate) struct KeptSession {
-    /// The login, without a host.
-    config: Config,
+    login: PostgresLogin,
     address: SocketAddr,
-    tls: Connector,
     /// Whether the server takes no new sessions.
     takes_none: watch::Receiver<bool>,
     state: Subject<OpenSession>,
@@ -56,12 +54,10 @@ impl KeptSession {
         access: &Access,
         takes_none: watch::Receiver<bool>,
     ) -> Self {
-        let (config, tls) = access.of_observer();
         Self {
             takes_none,
-            config,
+            login: access.of_observer().at_node(node),
             address: SocketAddr::new(node.address, node.postgres_port),
-            tls,
             state: reporter.subject(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
@@ -71,8 +67,8 @@ impl KeptSession {
     pub(crate) async fn run(mut self) {
         loop {
             let address = socket_address_now(self.address);
-            let attempt = connect(&self.config, &self.tls, address.into());
-            match timeout(OPENING, unless_refused(address.to_string(), &self.config, attempt)).await {
+            let attempt = connect(&self.login, address.into());
+            match timeout(OPENING, unless_refused(address.to_string(), &self.login, attempt)).await {
                 Err(_) => self.state.saw(OpenSession::Ended(PortState::TimesOut)),
                 Ok(Err(error)) => self.ended(&error),
                 Ok(Ok(Connected { client, connection, .. })) => {
@@ -157,6 +153,12 @@ fn why(error: &ConnectError) -> Option<PortState> {
     if let Some(said) = error.as_db_error() {
         return Some(PortState::Answers(said.message().to_owned()));
     }
+    if let ConnectError::TlsFiles(_) = error {
+        return None;
+    }
+    if let ConnectError::Method(why) = error {
+        return Some(PortState::Answers(why.to_string()));
+    }
     match chain(error).find_map(|cause| cause.downcast_ref::<io::Error>()) {
         Some(error) => port_state(error),
         None => Some(PortState::Answers(CLOSED.to_owned())),
@@ -171,13 +173,9 @@ mod tests {
     /// Returns the states reported for this server, in the time after which a hanging session must be reported.
     async fn reported(server: &fakes::Fake) -> Vec<OpenSession> {
         let (reporter, events) = fakes::reporter();
-        let mut config = Config::new();
-        config.user("postgres").password("secret");
-        config.ssl_mode(tokio_postgres::config::SslMode::Disable);
         let kept = KeptSession {
-            tls: crate::access::connector(),
             takes_none: watch::channel(false).1,
-            config,
+            login: PostgresLogin::plain("postgres", "postgres").with_password("secret"),
             address: server.address,
             state: reporter.subject(Some("pg1"), Source::Postgres),
             trouble: reporter.trouble(Some("pg1"), Source::Postgres),

@@ -10,12 +10,12 @@ use std::{
 };
 
 use tokio::net::TcpStream;
-use tokio_postgres::Config;
 
 use super::{
     own_errors::socket_on,
     session::{OpenError, PostgresSession, StatementError},
 };
+use crate::access::PostgresLogin;
 use netsplit_model::{
     agent::FoundPgbouncer,
     cluster::{Node, Target},
@@ -102,7 +102,7 @@ impl Pooler {
 
 async fn open(target: &Target, socket: &Path, limit: Duration) -> Result<PostgresSession, OpenError> {
     let socket = socket_on(target, socket)?;
-    PostgresSession::open_inside(Config::new().user("pgbouncer").dbname("pgbouncer"), &socket, limit).await
+    PostgresSession::open_inside(&PostgresLogin::plain("pgbouncer", "pgbouncer"), &socket, limit).await
 }
 
 /// Finds the socket of a node's pgbouncer. `process` is any process of the node.

@@ -26,10 +26,10 @@ use tokio::{
     sync::watch,
     time::{Instant, sleep},
 };
-use tokio_postgres::{Config, error::SqlState};
+use tokio_postgres::error::SqlState;
 
 use crate::{
-    access::{Access, OBSERVER},
+    access::{Access, OBSERVER, PostgresLogin},
     observe::reach::{connect, port_state},
 };
 use netsplit_model::{
@@ -56,7 +56,7 @@ const LONGEST_ANSWER: usize = 16 * 1024;
 /// The observer of one node's port.
 pub(crate) struct PortObserver {
     address: SocketAddr,
-    login: Config,
+    login: PostgresLogin,
     takes_none: watch::Sender<bool>,
     state: Subject<PortState>,
     trouble: Subject<Trouble>,
@@ -98,7 +98,7 @@ impl PortObserver {
 /// The state of a port, and whether its server takes no sessions now.
 type Seen = (PortState, bool);
 
-async fn look(address: SocketAddr, login: &Config) -> io::Result<Seen> {
+async fn look(address: SocketAddr, login: &PostgresLogin) -> io::Result<Seen> {
     match timeout(ANSWER_TIMEOUT, first_word(address, login)).await {
         Err(_) => Ok((PortState::TimesOut, false)),
         Ok(Ok(state)) => Ok(state),
@@ -106,12 +106,12 @@ async fn look(address: SocketAddr, login: &Config) -> io::Result<Seen> {
     }
 }
 
-async fn first_word(address: SocketAddr, login: &Config) -> io::Result<Seen> {
+async fn first_word(address: SocketAddr, login: &PostgresLogin) -> io::Result<Seen> {
     let mut stream = connect(address).await?;
     let mut message = BytesMut::new();
     let parameters = [
-        ("user", login.get_user().unwrap_or("postgres")),
-        ("database", login.get_dbname().unwrap_or("postgres")),
+        ("user", login.user().unwrap_or("postgres")),
+        ("database", login.database().unwrap_or("postgres")),
         ("application_name", OBSERVER),
     ];
     frontend::startup_message(parameters, &mut message)?;
@@ -172,9 +172,8 @@ mod tests {
     /// The refusal of a server that lets clients in only with TLS.
     const ONLY_WITH_TLS: &[u8] = b"E\0\0\0\x30SFATAL\0VFATAL\0C28000\0Mno pg_hba.conf entry\0\0";
 
-    fn login() -> Config {
-        let mut login = Config::new();
-        login.user("postgres").password("secret").dbname("postgres").clone()
+    fn login() -> PostgresLogin {
+        PostgresLogin::plain("postgres", "postgres").with_password("secret")
     }
 
     #[tokio::test]

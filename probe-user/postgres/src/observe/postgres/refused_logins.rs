@@ -5,10 +5,10 @@ use std::{
     sync::{Mutex, OnceLock},
 };
 
-use tokio_postgres::{Config, error::SqlState};
+use tokio_postgres::error::SqlState;
 
-use crate::access::{ConnectError, Connected};
-use netsplit_model::lock;
+use crate::access::{ConnectError, Connected, PostgresLogin};
+use netsplit_model::{lock, paths::Fingerprint};
 
 static OF_THIS_COMMAND: OnceLock<Logins> = OnceLock::new();
 
@@ -20,7 +20,7 @@ pub fn remember_refused_logins() {
 /// Logs in by `attempt`, unless this server has refused the same login before. `server` is an address, or the path of a socket.
 pub(super) async fn unless_refused(
     server: String,
-    login: &Config,
+    login: &PostgresLogin,
     attempt: impl Future<Output = Result<Connected, ConnectError>>,
 ) -> Result<Connected, ConnectError> {
     match OF_THIS_COMMAND.get() {
@@ -37,7 +37,7 @@ struct Login {
     server: String,
     user: Option<String>,
     database: Option<String>,
-    password: Option<Vec<u8>>,
+    password: Option<Fingerprint>,
 }
 
 /// A server's answer to a login.
@@ -51,14 +51,14 @@ impl Logins {
     async fn log_in(
         &self,
         server: String,
-        config: &Config,
+        tried: &PostgresLogin,
         attempt: impl Future<Output = Result<Connected, ConnectError>>,
     ) -> Result<Connected, ConnectError> {
         let login = Login {
             server,
-            user: config.get_user().map(str::to_owned),
-            database: config.get_dbname().map(str::to_owned),
-            password: config.get_password().map(<[u8]>::to_vec),
+            user: tried.user().map(str::to_owned),
+            database: tried.database().map(str::to_owned),
+            password: tried.has_password().then(|| tried.password_fingerprint()),
         };
         if let Some(Answer::Refused(words)) = lock(&self.0).get(&login) {
             return Err(ConnectError::RefusedBefore(words.clone()));
@@ -92,7 +92,7 @@ fn refusal_of_password(error: &ConnectError) -> Option<&str> {
 mod tests {
     use super::*;
     use crate::{
-        access::{connect, connector},
+        access::connect,
         observe::fakes::{self, LOGGED_IN, STARTING_UP},
     };
 
@@ -101,9 +101,9 @@ mod tests {
 
     /// Returns whether netsplit has contacted the server, which gives this answer.
     async fn is_tried(logins: &Logins, server: &str, password: &str, answer: &'static [u8]) -> bool {
-        let login: Config = format!("user=app password={password} sslmode=disable").parse().unwrap();
-        let (fake, connector) = (fakes::says(answer), connector());
-        let attempt = connect(&login, &connector, fake.address.into());
+        let login = PostgresLogin::plain("app", "shop").with_password(password);
+        let fake = fakes::says(answer);
+        let attempt = connect(&login, fake.address.into());
         !matches!(
             logins.log_in(server.to_owned(), &login, attempt).await,
             Err(ConnectError::RefusedBefore(_))

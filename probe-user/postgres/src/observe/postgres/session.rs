@@ -6,17 +6,17 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use tokio::{net::UnixStream, task::JoinHandle};
 use tokio_postgres::{
-    CancelToken, Config, Error, SimpleQueryMessage, SimpleQueryRow,
-    config::ChannelBinding,
+    CancelToken, Error, SimpleQueryMessage, SimpleQueryRow,
     error::{Severity, SqlState},
 };
 
 use super::{cancelled_waits::CancelledWaits, own_errors::is_own, refused_logins::unless_refused};
 use crate::access::{
-    ConnectError, Connected, Connector, Destination, Owner, Reconnect, ReportedRole, Server, Stream, connect,
-    connect_to_socket, connector,
+    ConnectError, Connected, Destination, Owner, PostgresLogin, Reconnect, ReportedRole, Server, Stream,
+    connect, connect_to_socket,
 };
-use netsplit_model::causes::in_a_line;
+use crate::observe::denial::Denial;
+use netsplit_model::{causes::in_a_line, cluster::Node};
 use netsplit_observe::timeout;
 
 /// How long the end of a session may take.
@@ -97,6 +97,9 @@ impl From<ConnectError> for OpenError {
             Some(code) if !NOT_NOW.contains(code) => Self::Refused(words),
             None if is_forbidden || error.to_string() == SCRAM_FAILS => Self::NoLogin(words),
             None if is_own(&error) => Self::Own(words),
+            None if Denial::of(&error) == Some(Denial::ServersCertificate) => {
+                Self::Down(format!("{words}; {UNVERIFIED}"))
+            }
             _ => Self::Down(words),
         }
     }
@@ -115,6 +118,10 @@ impl From<OpenError> for String {
     }
 }
 
+/// The fix for a certificate that a login does not accept.
+const UNVERIFIED: &str = "correct the server's certificate or the login's `sslrootcert`, or add the certificate's name to `host_names` \
+    of its node";
+
 /// The errors of a server that accepts no sessions at the moment.
 const NOT_NOW: [SqlState; 3] =
     [SqlState::CANNOT_CONNECT_NOW, SqlState::ADMIN_SHUTDOWN, SqlState::CRASH_SHUTDOWN];
@@ -130,22 +137,20 @@ const NO_LOGIN: [SqlState; 3] = [
 const SCRAM_FAILS: &str = "authentication error";
 
 impl PostgresSession {
-    /// Connects to any server at the hosts of `config`, and logs in.
-    pub(crate) async fn open(config: &Config, connector: &Connector) -> Result<Self, OpenError> {
-        Self::open_to(&Destination::of(config, connector)).await
+    /// Connects to a node's own PostgreSQL over the network, and logs in.
+    pub(crate) async fn open_at(login: &PostgresLogin, node: &Node) -> Result<Self, OpenError> {
+        Self::open_to(&Destination::of_node(login.clone(), node)).await
     }
 
     /// Connects to a server's Unix socket and logs in.
     pub(crate) async fn open_inside(
-        config: &Config,
+        login: &PostgresLogin,
         socket: &Path,
         limit: Duration,
     ) -> Result<Self, OpenError> {
-        let mut config = config.clone();
-        let server = as_its_owner(socket, &mut config);
-        let connector = connector();
+        let login = login.clone().at_socket_of_node();
         let attempt =
-            unless_refused(socket.display().to_string(), &config, connect(&config, &connector, server));
+            unless_refused(socket.display().to_string(), &login, connect(&login, as_its_owner(socket)));
         let connected = timeout(limit, attempt).await;
         match connected.map_err(|_| OpenError::late())? {
             Ok(connected) => Ok(Self::new(connected)),
@@ -247,10 +252,8 @@ impl Drop for Driver {
     }
 }
 
-/// Connects as the user that the server runs as, whom `peer` authentication lets in. A Unix socket has no TLS, even if the
-/// login over the network requires it.
-pub(crate) fn as_its_owner(socket: &Path, login: &mut Config) -> Server {
-    login.channel_binding(ChannelBinding::Disable);
+/// Connects as the user that the server runs as, whom `peer` authentication lets in.
+pub(crate) fn as_its_owner(socket: &Path) -> Server {
     let socket = socket.to_owned();
     let open = move || {
         let stream = connect_to_socket(&socket, Some(Owner::of_file(&socket)?))?;

@@ -288,7 +288,7 @@ impl Case {
     }
 }
 
-fn as_pairs(settings: &BTreeMap<&str, String>) -> String {
+pub(super) fn as_pairs(settings: &BTreeMap<&str, String>) -> String {
     let pair = |(name, value): (&&str, &String)| {
         format!("{name}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
     };

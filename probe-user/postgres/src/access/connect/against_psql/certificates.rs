@@ -11,7 +11,7 @@ pub(super) const NAME: &str = "db.example";
 pub(super) const OF_SERVERS: [&str; 7] =
     ["good", "good", "wildcard", "misnamed", "foreign", "chained", "revoked"];
 
-/// Writes `NAME.crt` and `NAME.key` for each authority, server and user, and `root.crl`.
+/// Writes `NAME.crt` and `NAME.key` for each authority, server and user, and `root.crl`, which the folder `lists` has, too.
 pub(super) fn make_all(folder: &Path, addresses: &[IpAddr]) {
     let config = "[req]\ndistinguished_name = names\n[names]\n[ca]\ndefault_ca = own\n[own]\ndatabase = index\ndefault_md = sha256\n";
     fs::write(folder.join("config"), config).unwrap();
@@ -54,4 +54,7 @@ pub(super) fn make_all(folder: &Path, addresses: &[IpAddr]) {
     fs::write(folder.join("chained.crt"), chain).unwrap();
     openssl("ca -cert root.crt -keyfile root.key -revoke revoked.crt");
     openssl("ca -cert root.crt -keyfile root.key -gencrl -crldays 2 -out root.crl");
+    fs::create_dir(folder.join("lists")).unwrap();
+    fs::copy(folder.join("root.crl"), folder.join("lists/root.crl")).unwrap();
+    openssl("rehash lists");
 }

@@ -5,14 +5,14 @@
 
 mod case;
 mod certificates;
+mod own;
 mod servers;
 
 use std::{path::PathBuf, process::Command};
 
 use fastrand::Rng;
-use tokio_postgres::Config;
 
-use super::{Destination, Operator, Own, client, client_of, described, read};
+use super::{Destination, Operator, OwnLogin, client, client_of, described, settings_of};
 use crate::{observe::postgres::session::PostgresSession, paths::try_as};
 use case::Case;
 use netsplit_host::block_on;
@@ -21,6 +21,7 @@ use netsplit_model::{
     paths::{Attempt, Handshake, HostLogin, Outcome},
 };
 use netsplit_setup::find;
+use own::{OwnCase, OwnCounts};
 use servers::{Logins, Servers};
 
 const USERS: [&str; 7] = ["ann", "bob", "cat", "dan", "eve", "fay", "own"];
@@ -29,6 +30,7 @@ const USERS: [&str; 7] = ["ann", "bob", "cat", "dan", "eve", "fay", "own"];
 const OWN: (&str, &str) = ("own", "postgres");
 
 const CASES_OF_A_ROUND: usize = 40;
+const OWN_CASES_OF_A_ROUND: usize = 20;
 const MOST_DRAWS: usize = 8;
 
 const WHO: &str =
@@ -46,6 +48,14 @@ fn pick<T: Copy>(random: &mut Rng, all: &[T]) -> T {
 /// The answer to [`WHO`] or an error, and what the servers have logged.
 type Seen = (Result<String, String>, Logins);
 
+fn run_psql(servers: &Servers, mut psql: Command, text: &str) -> Seen {
+    servers.logins_during(|| {
+        let output = psql.args(["-XAtwc", WHO, text]).output().unwrap();
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
+        if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+    })
+}
+
 /// How many cases have shown each thing. A test in which all logins fail would compare nothing.
 #[derive(Debug, Default)]
 struct Counts {
@@ -61,31 +71,26 @@ struct Comparison<'c> {
     case: Case,
     text: String,
     operator: Operator,
-    own: Config,
+    own: OwnLogin,
 }
 
 impl<'c> Comparison<'c> {
     fn new(servers: &'c Servers, case: Case) -> Self {
-        let mut own = Config::new();
-        own.user(OWN.0).password(password_of(OWN.0)).dbname(OWN.1);
+        let own = OwnLogin::named(OWN.0, &password_of(OWN.0), OWN.1);
         Self { servers, text: case.text(), operator: Operator::sample(case.home.path(), &[]), case, own }
     }
 
     /// With `has_own_login`, the variables give psql the defaults that a run's client takes from the inventory.
     fn psql(&self, text: &str, has_own_login: bool) -> Seen {
         let mut psql = Command::new(self.servers.programs.join("psql"));
-        psql.env_clear().env("HOME", self.case.home.path()).args(["-XAtwc", WHO, text]);
+        psql.env_clear().env("HOME", self.case.home.path());
         if has_own_login {
             psql.env("PGDATABASE", OWN.1);
             if !self.case.settings.contains_key("user") {
                 psql.env("PGUSER", OWN.0).env("PGPASSWORD", password_of(OWN.0));
             }
         }
-        self.servers.logins_during(|| {
-            let output = psql.output().unwrap();
-            let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-            if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
-        })
+        run_psql(self.servers, psql, text)
     }
 
     fn netsplit(&self, to: Result<(Destination, Option<String>), String>) -> Seen {
@@ -94,10 +99,6 @@ impl<'c> Comparison<'c> {
             Ok(session.run(WHO).await?[0].get(0).unwrap().to_owned())
         };
         self.servers.logins_during(|| block_on(ask).unwrap())
-    }
-
-    fn own(&self) -> Own<'_> {
-        Own { login: &self.own, tls: None, is_lab: false }
     }
 
     fn difference(&self, what: &str, of_psql: &Seen, of_netsplit: &dyn std::fmt::Debug) -> String {
@@ -125,7 +126,8 @@ impl<'c> Comparison<'c> {
         counts.reached += usize::from(of_psql.0.is_ok());
         counts.with_password += usize::from(of_psql.1.passwords != [0; 5]);
         if names_user {
-            let to = read(&self.text, &self.operator).and_then(|read| client_of(&read, None, &self.operator));
+            let to = settings_of(&self.text, &self.operator)
+                .and_then(|read| client_of(&read, None, &self.operator));
             self.compare("with libpq's defaults", &of_psql, &self.netsplit(to))?;
             counts.of_paths += usize::from(self.check_paths(random)?);
         }
@@ -135,7 +137,7 @@ impl<'c> Comparison<'c> {
             self.compare(
                 "as a client of a run",
                 &of_psql,
-                &self.netsplit(client(&self.text, &self.own(), &self.operator)),
+                &self.netsplit(client(&self.text, &self.own, &self.operator)),
             )?;
             counts.of_runs += 1;
         }
@@ -203,7 +205,7 @@ fn compare_with_psql(programs: PathBuf, rounds: u64) {
     let first_seed = std::env::var("NETSPLIT_SEED").map_or(0, |seed| seed.parse().unwrap());
     let version = major_version(&programs);
     let mut servers = Servers::install(programs);
-    let mut counts = Counts::default();
+    let (mut counts, mut own_counts) = (Counts::default(), OwnCounts::default());
     for seed in first_seed..first_seed + rounds {
         let mut random = Rng::with_seed(seed);
         servers.start(&mut random);
@@ -223,9 +225,13 @@ fn compare_with_psql(programs: PathBuf, rounds: u64) {
             }
             differences.extend(comparison.check(&mut counts, &mut random.fork()).err());
         }
+        for _ in 0..OWN_CASES_OF_A_ROUND {
+            differences.extend(OwnCase::draw(&servers, version, &mut random).check(&mut own_counts).err());
+        }
         assert!(differences.is_empty(), "seed {seed}:\n{}\n{}", servers.described, differences.join("\n"));
     }
-    println!("psql {version}: {counts:?}");
+    println!("psql {version}: {counts:?}, {own_counts:?}");
+    assert!(own_counts.with_password.min(own_counts.withheld) * 10 > own_counts.cases, "{own_counts:?}");
     let Counts { cases, reached, with_password, of_runs, of_paths } = counts;
     assert!(
         [reached, cases - reached, with_password, of_runs, of_paths].iter().all(|count| *count * 6 > cases),

@@ -39,7 +39,6 @@ pub(crate) struct Gateway {
     endpoint: String,
     /// Whether its paths begin with `/v3beta`, as in etcd 3.3, and not with `/v3`.
     is_beta: Arc<AtomicBool>,
-    login: Option<Login>,
     /// How long an answer may take.
     limit: Duration,
     /// Shared with the other endpoints. It expires after some minutes without a request.
@@ -51,11 +50,7 @@ pub(crate) struct Gateway {
 /// Returns every endpoint that the inventory names.
 pub(crate) fn gateways(inventory: &Inventory, access: &Access) -> Result<Vec<Gateway>, reqwest::Error> {
     let http = access.etcd_client()?;
-    let gateway = |endpoint| Gateway {
-        login: access.etcd_login.clone(),
-        token: access.etcd_token.clone(),
-        ..Gateway::new(&http, endpoint)
-    };
+    let gateway = |endpoint| Gateway { token: access.etcd_token.clone(), ..Gateway::new(&http, endpoint) };
     Ok(inventory.etcd_urls().iter().map(|endpoint| gateway(endpoint)).collect())
 }
 
@@ -148,14 +143,8 @@ impl Gateway {
         let members = self.members().await?;
         let unknown = members.iter().filter(|member| !member.urls.iter().any(is_known));
         let urls = unknown.filter_map(|member| member.urls.iter().find(|url| is_beside(&self.endpoint, url)));
-        let (login, token) = (&self.login, &self.token);
         Ok(urls
-            .map(|url| Self {
-                login: login.clone(),
-                token: token.clone(),
-                limit: self.limit,
-                ..Self::new(&self.http, url)
-            })
+            .map(|url| Self { token: self.token.clone(), limit: self.limit, ..Self::new(&self.http, url) })
             .collect())
     }
 
@@ -170,7 +159,6 @@ impl Gateway {
             http: http.clone(),
             endpoint: endpoint.trim_end_matches('/').to_owned(),
             is_beta: Arc::default(),
-            login: None,
             limit: ANSWER_TIMEOUT,
             token: Arc::default(),
             logging_in: Arc::default(),
@@ -199,7 +187,7 @@ impl Gateway {
             self.is_beta.store(!is_beta, Relaxed);
             answer = send(token.clone()).await?;
         }
-        if let (Some(login), Ok(refusal)) = (&self.login, &answer)
+        if let (Some(login), Ok(refusal)) = (self.http.login(), &answer)
             && is_about_login(refusal.status())
         {
             let login = timeout(LOGIN_TIMEOUT, self.log_in(login, token));

@@ -60,7 +60,7 @@ async fn ask(gateway: &Gateway, key: &str) -> Result<Option<LeaderLease>, Unansw
 
 #[cfg(test)]
 mod tests {
-    use crate::access::ObserverHttp;
+    use crate::access::Access;
 
     use super::*;
     use crate::observe::fakes;
@@ -77,7 +77,7 @@ mod tests {
     #[tokio::test]
     async fn the_lease_of_the_leader() {
         let lease = |left_s, granted_s| Some(LeaderLease { holder: "pg1".to_owned(), left_s, granted_s });
-        let http = ObserverHttp::new(None).unwrap();
+        let http = Access::default().etcd_client().unwrap();
         for (answers, expected) in [
             (&[PG1_LEADS, LEFT_17_OF_20], lease(17, 20)),
             (&[PG1_LEADS, OVER], lease(0, 0)),
@@ -93,7 +93,7 @@ mod tests {
     async fn an_endpoint_that_answers_is_enough() {
         let etcd = fakes::etcd(&[PG1_LEADS, LEFT_17_OF_20], &[""]);
         let (reporter, events) = fakes::reporter();
-        let http = ObserverHttp::new(None).unwrap();
+        let http = Access::default().etcd_client().unwrap();
         let refuses = format!("http://{}", fakes::refuses().address);
         let lease = Lease {
             gateways: [refuses, etcd.endpoint]

@@ -113,11 +113,11 @@ mod tests {
     use netsplit_model::cluster::{Node, Target, Timings};
 
     use super::*;
-    use crate::{access::ObserverHttp, observe::fakes};
+    use crate::{access::Access, observe::fakes};
 
     /// Looks twice at the member on `db1`, and returns the reported states.
     async fn states_at(url: &str) -> Vec<StoreMember> {
-        let gateway = Gateway::new(&ObserverHttp::new(None).unwrap(), url).patient();
+        let gateway = Gateway::new(&Access::default().etcd_client().unwrap(), url).patient();
         let nodes = vec![Node::new("db1", Target::Local, [127, 0, 0, 1].into())];
         let (reporter, events) = fakes::reporter();
         let mut members =

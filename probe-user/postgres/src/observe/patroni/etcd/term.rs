@@ -95,7 +95,7 @@ impl Terms {
 
 #[cfg(test)]
 mod tests {
-    use crate::access::ObserverHttp;
+    use crate::access::Access;
     use netsplit_model::cluster::{Node, Target, Timings};
 
     use super::*;
@@ -113,7 +113,7 @@ mod tests {
                 "/metrics" => (200, format!("etcd_server_is_leader {leads}")),
                 _ => (403, String::new()),
             });
-            let http = ObserverHttp::new(None).unwrap();
+            let http = Access::default().etcd_client().unwrap();
             let gateways = [cut_off, without_status].map(|url| Gateway::new(&http, &url).patient());
             let nodes = vec![Node::new("db1", Target::Local, [127, 0, 0, 1].into())];
             let (reporter, events) = fakes::reporter();

@@ -18,14 +18,14 @@ pub(crate) use own_cluster::{OwnCluster, Unproven};
 pub(crate) use rows::Leader;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::AtomicU64},
     time::Duration,
 };
 
 use futures_util::future::{LocalBoxFuture, join_all};
 
-use crate::access::Access;
+use crate::access::{Access, user_in};
 use attempt::Late;
 use netsplit_model::{
     agent::Watching,
@@ -64,7 +64,7 @@ impl App {
         watching: Watching,
     ) -> Result<Self, ObserveError> {
         let way = Way::by_string(&inventory.written_to(), access, reporter).map_err(ObserveError::Client)?;
-        let table = Table::new();
+        let table = Table::new().shared_with(users_of_run(inventory, access));
         let read_back = ReadBack::new(reporter, inventory, access, own, &way, &table)?;
         let mut writer =
             Writer::new(Operations::new(reporter, APP, Session::Kept, Arc::default()), own, way, table);
@@ -155,7 +155,7 @@ impl Setting<'_> {
     /// Returns the client's ways to the cluster: one for each session that it has at the same time.
     fn ways(&self, client: &ClientOrder) -> Result<Vec<Way>, String> {
         let Self { order, reporter, inventory, access, .. } = self;
-        let own = || access.postgres().dbname(&order.app.database).clone();
+        let own = || access.postgres().with_database(&order.app.database);
         let by_string = |connect: &str| {
             Way::by_string(connect, access, reporter).map(|way| way.waiting(client.plan.timeout))
         };
@@ -171,7 +171,7 @@ impl Setting<'_> {
             }
             Route::Commands { .. } => return Err("it is a client of another kind of system".to_owned()),
             Route::Beside(name) => {
-                let way = inventory.node(name).and_then(|node| Way::by_socket(&own(), node));
+                let way = inventory.node(name).and_then(|node| Way::by_socket(own(), node));
                 vec![way.ok_or_else(|| format!("the inventory has no `socket_dir` for {name}"))?]
             }
         })
@@ -179,7 +179,8 @@ impl Setting<'_> {
 
     fn writers(&self, client: &ClientOrder) -> Result<Vec<Work>, String> {
         let plan = &client.plan;
-        let table = Table::named(&self.order.app.table);
+        let table =
+            Table::named(&self.order.app.table).shared_with(users_of_run(self.inventory, self.access));
         let last_id = Arc::new(AtomicU64::new(self.order.restarts * ROWS_OF_AN_AGENT));
         let is_beside = plan.counts == Counts::WithLostWritesAnywhere;
         let is_usual = is_beside || [NEW_CONNECTIONS, PATIENT].contains(&&*plan.name);
@@ -238,6 +239,15 @@ impl Setting<'_> {
     }
 }
 
+/// Returns the users as whom the run's clients and its check of the rows log in.
+fn users_of_run(inventory: &Inventory, access: &Access) -> BTreeSet<String> {
+    let of_app = inventory.written_to();
+    let of_reader = inventory.kubernetes.iter().flat_map(|kubernetes| &kubernetes.reads);
+    let declared = inventory.clients.iter().flat_map(|client| &client.connect);
+    let named = [&of_app].into_iter().chain(of_reader).chain(declared).filter_map(|connect| user_in(connect));
+    named.chain(access.postgres().user().map(str::to_owned)).collect()
+}
+
 /// Lets a writer work until it is stopped. With `own_table`, its database may lack the table: it then makes one, and returns the way to
 /// read it back. `shared` is the database of `app`.
 async fn write(
@@ -269,4 +279,18 @@ fn period(name: &str, does: Does, session: Session) -> Duration {
         (Does::Write, Session::Kept) if name != PATIENT => 100,
         _ => 1000,
     })
+}
+
+#[test]
+fn the_table_is_for_the_users_of_the_run() {
+    let text = format!(
+        "{}\n[client]\nconnect = 'host=a user=app'\n\
+         [[clients]]\nname = 'shop'\nconnect = 'postgres://shop@a'\n\
+         [[clients]]\nname = 'jobs'\nconnect = 'service=of-another-host user=jobs'\n\
+         [[clients]]\nname = 'own'\nconnect = 'host=a'\n",
+        netsplit_fakes::host::INVENTORY
+    );
+    let inventory = Inventory::parse(&text, "x.toml").unwrap();
+    let users = users_of_run(&inventory, &Access::of(&inventory));
+    assert_eq!(Vec::from_iter(users), ["app", "jobs", "postgres", "shop"]);
 }

@@ -6,14 +6,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
     sync::OnceLock,
     time::Duration,
 };
 
 use futures_util::future::join_all;
 use tokio::time::sleep;
-use tokio_postgres::Config;
 
 use super::{
     OwnCluster, ROWS_OF_AN_AGENT,
@@ -21,13 +19,13 @@ use super::{
     way::Way,
 };
 use crate::{
-    access::{Access, Connector},
+    access::{Access, PostgresLogin},
     observe::{patroni::roles::Roster, postgres::session::PostgresSession},
 };
 use netsplit_host::address_now;
 use netsplit_model::{
     clients::APP,
-    cluster::Inventory,
+    cluster::{Inventory, Node},
     events::{NodeRows, Rows, RowsFound, RowsKept, RowsTwice, RowsUnread, Source, TableRemoved, Trouble},
     policy::Roles,
 };
@@ -62,7 +60,7 @@ impl ReadBack {
         table: &Table,
     ) -> Result<Self, reqwest::Error> {
         let login = way.login();
-        let database = login.0.get_dbname().unwrap_or_default().to_owned();
+        let database = login.database().unwrap_or_default().to_owned();
         let leader = Leader::new(inventory, access, own, login)?;
         let mut read_back = Self {
             leader,
@@ -170,8 +168,8 @@ impl ReadBack {
             if let Err(why) = in_time(READ_TIMEOUT, removal).await {
                 let (table, database) = (other.name(), &self.database);
                 let words = format!(
-                    "another client has left the table {table} in the database `{database}`, and this run cannot remove it \
-                     ({why}); its owner can: `DROP TABLE {table}`"
+                    "another client has made the table {table} in the database `{database}`, and this run cannot remove it \
+                     ({why}); if that client has ended, the table's owner can: `DROP TABLE {table}`"
                 );
                 self.reporter.send(None, Source::Client, Trouble(words));
             }
@@ -210,9 +208,9 @@ async fn in_time<T>(limit: Duration, work: impl Future<Output = Result<T, String
 
 /// The node that leads, found and reached from the place where the client runs.
 pub(crate) struct Leader {
-    /// The ways to log in, without a host: the client's, and netsplit's own.
-    logins: [(Config, Connector); 2],
-    nodes: BTreeMap<String, (IpAddr, u16)>,
+    /// The ways to log in: the client's, and netsplit's own.
+    logins: [PostgresLogin; 2],
+    nodes: BTreeMap<String, Node>,
     roster: Roster,
     /// The servers that have answered first. The applications' host often has neither a key for etcd nor a path to it.
     answering: OnceLock<Roster>,
@@ -220,17 +218,17 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    /// `client` is the client's login, without a host.
+    /// `client` is the client's login for the inventory's nodes.
     pub(crate) fn new(
         inventory: &Inventory,
         access: &Access,
         own: &OwnCluster,
-        client: (Config, Connector),
+        client: PostgresLogin,
     ) -> Result<Self, reqwest::Error> {
         let nodes = inventory.nodes.iter();
         Ok(Self {
             logins: [client, access.over_network()],
-            nodes: nodes.map(|node| (node.name.clone(), (node.address, node.postgres_port))).collect(),
+            nodes: nodes.map(|node| (node.name.clone(), node.clone())).collect(),
             roster: Roster::new(inventory, access)?,
             answering: OnceLock::new(),
             own: own.clone(),
@@ -239,9 +237,7 @@ impl Leader {
 
     /// Names the database that has the client's table.
     pub(crate) fn use_database(&mut self, database: &str) {
-        for (login, _) in &mut self.logins {
-            login.dbname(database);
-        }
+        self.logins = self.logins.clone().map(|login| login.with_database(database));
     }
 
     /// Opens a session with the node that leads.
@@ -251,11 +247,11 @@ impl Leader {
     }
 
     pub(crate) async fn session_with(&self, node: &str) -> Result<PostgresSession, String> {
-        let address = self.nodes.get(node);
-        let (address, port) = address.ok_or_else(|| format!("{node} leads, and is not in the inventory"))?;
+        let known =
+            self.nodes.get(node).ok_or_else(|| format!("{node} leads, and is not in the inventory"))?;
         let mut refusals = Vec::new();
-        for (login, tls) in &self.logins {
-            match PostgresSession::open(login.clone().host(address.to_string()).port(*port), tls).await {
+        for login in &self.logins {
+            match PostgresSession::open_at(login, known).await {
                 Ok(session) => match self.own.prove(&session, READ_TIMEOUT).await {
                     Ok(_) => return Ok(session),
                     Err(why) => refusals.push(why.to_string()),
@@ -264,7 +260,12 @@ impl Leader {
             }
         }
         refusals.dedup();
-        Err(format!("{node} at {}:{port}: {}", address_now(*address), refusals.join("; ")))
+        Err(format!(
+            "{node} at {}:{}: {}",
+            address_now(known.address),
+            known.postgres_port,
+            refusals.join("; ")
+        ))
     }
 
     async fn name(&self) -> Result<String, String> {

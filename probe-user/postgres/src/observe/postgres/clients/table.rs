@@ -2,6 +2,8 @@
 //!
 //! No row is ever tried twice. The table has no key, so duplicate rows are visible.
 
+use std::collections::BTreeSet;
+
 use postgres_protocol::escape::escape_literal;
 use tokio_postgres::{SimpleQueryRow, error::SqlState};
 
@@ -14,28 +16,37 @@ pub(super) const SCHEMA: &str = "netsplit";
 /// How many of the newest rows a reader asks for. The clients of a run write them in about eight seconds.
 const NEWEST: usize = 200;
 
-/// The name of a table, with its schema. Each watch has one of its own.
+/// A table of clients. Each watch has one of its own.
 #[derive(Clone, Debug)]
-pub(super) struct Table(String);
+pub(super) struct Table {
+    /// Its name, with its schema.
+    name: String,
+    /// The users who may read and add rows, beside its owner.
+    users: BTreeSet<String>,
+}
 
 impl Table {
     pub(super) fn new() -> Self {
-        Self(format!("{SCHEMA}.writes_{:x}_{:x}", BootInstant::now().ns, std::process::id()))
+        Self::named(&format!("{SCHEMA}.writes_{:x}_{:x}", BootInstant::now().ns, std::process::id()))
     }
 
     pub(super) fn named(name: &str) -> Self {
-        Self(name.to_owned())
+        Self { name: name.to_owned(), users: BTreeSet::new() }
+    }
+
+    pub(super) fn shared_with(self, users: BTreeSet<String>) -> Self {
+        Self { users, ..self }
     }
 
     pub(super) fn name(&self) -> &str {
-        &self.0
+        &self.name
     }
 
     /// Asks a server what a client must know before it uses the table. A statement that fails would be an error in the server's log.
     pub(super) async fn look(&self, session: &PostgresSession) -> Result<Look, StatementError> {
         let sql = format!(
             "SELECT host(inet_server_addr()) || ' port ' || inet_server_port(), pg_is_in_recovery(), to_regclass('{}')",
-            self.0
+            self.name
         );
         let rows = session.run(&sql).await?;
         let column = |index: usize| rows.first().and_then(|row| row.try_get(index).ok().flatten());
@@ -53,7 +64,12 @@ impl Table {
              WHERE schemaname = '{SCHEMA}' AND tablename ~ '^writes_[0-9a-f]+_[0-9a-f]+$' ORDER BY 1"
         );
         let rows = session.run(&sql).await?;
-        Ok(rows.iter().filter_map(|row| row.get(0)).filter(|name| *name != self.0).map(Self::named).collect())
+        Ok(rows
+            .iter()
+            .filter_map(|row| row.get(0))
+            .filter(|name| *name != self.name)
+            .map(Self::named)
+            .collect())
     }
 
     /// Returns whether this table has got no row since `own` got its first. A client that lives, such as that of a live view, writes ten
@@ -65,26 +81,43 @@ impl Table {
     ) -> Result<bool, StatementError> {
         let sql = format!(
             "SELECT coalesce(max(at), '-infinity') < (SELECT min(at) FROM {}) FROM {}",
-            own.0, self.0
+            own.name, self.name
         );
         Ok(session.run(&sql).await?.first().and_then(|row| row.get(0)) == Some("t"))
     }
 
-    /// Makes the table. Fails if another client has made it meanwhile. The clients of a run can have different logins, so every login may
-    /// read and add rows.
+    /// Makes the table. Fails if another client has made it meanwhile.
     pub(super) async fn make(&self, session: &PostgresSession) -> Result<(), StatementError> {
-        let Self(table) = self;
-        let sql = format!(
+        let table = &self.name;
+        let mut sql = format!(
             "CREATE SCHEMA IF NOT EXISTS {SCHEMA};
              CREATE TABLE {table} (
                 id bigint NOT NULL,
                 at timestamptz NOT NULL DEFAULT clock_timestamp(), node inet DEFAULT inet_server_addr(),
                 client text NOT NULL, place bigint GENERATED ALWAYS AS IDENTITY);
-             CREATE INDEX ON {table} (place);
-             GRANT USAGE ON SCHEMA {SCHEMA} TO PUBLIC;
-             GRANT SELECT, INSERT ON {table} TO PUBLIC"
+             CREATE INDEX ON {table} (place)"
         );
+        let roles = self.other_roles(session).await?.join(", ");
+        if !roles.is_empty() {
+            sql = format!(
+                "{sql}; GRANT USAGE ON SCHEMA {SCHEMA} TO {roles}; GRANT SELECT, INSERT ON {table} TO {roles}"
+            );
+        }
         session.run_within(Patience::USUAL, &sql).await.map(drop)
+    }
+
+    /// Returns the users who need a grant, quoted for SQL. A pooler can have users for which PostgreSQL has no role.
+    async fn other_roles(&self, session: &PostgresSession) -> Result<Vec<String>, StatementError> {
+        if self.users.is_empty() {
+            return Ok(Vec::new());
+        }
+        let users: Vec<_> = self.users.iter().map(|user| escape_literal(user)).collect();
+        let sql = format!(
+            "SELECT quote_ident(rolname) FROM pg_catalog.pg_roles
+             WHERE rolname IN ({}) AND rolname <> current_user AND NOT rolsuper ORDER BY 1",
+            users.join(", ")
+        );
+        session.first_column(Patience::USUAL, &sql).await
     }
 
     /// Returns the statement that adds a row. Its answer is the address of the node, and a position in the WAL before the commit.
@@ -93,7 +126,7 @@ impl Table {
         format!(
             "INSERT INTO {} (client, id) VALUES ({client}, {id}) \
              RETURNING host(node) || ' port ' || inet_server_port(), pg_current_wal_insert_lsn()",
-            self.0
+            self.name
         )
     }
 
@@ -105,12 +138,12 @@ impl Table {
 
     /// Returns the query for the newest rows.
     pub(super) fn newest(&self) -> String {
-        format!("SELECT client, id FROM {} ORDER BY place DESC LIMIT {NEWEST}", self.0)
+        format!("SELECT client, id FROM {} ORDER BY place DESC LIMIT {NEWEST}", self.name)
     }
 
     /// Returns the client and the number of each row in the table.
     pub(super) async fn all(&self, session: &PostgresSession) -> Result<Vec<(String, u64)>, String> {
-        match session.run(&format!("SELECT client, id FROM {}", self.0)).await {
+        match session.run(&format!("SELECT client, id FROM {}", self.name)).await {
             Ok(rows) => {
                 rows.iter().map(|row| parse(row).map(|(client, id)| (client.to_owned(), id))).collect()
             }

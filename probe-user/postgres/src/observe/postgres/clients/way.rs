@@ -3,10 +3,10 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::sync::RwLock;
-use tokio_postgres::{Config, SimpleQueryRow};
+use tokio_postgres::SimpleQueryRow;
 
 use crate::{
-    access::{Access, CONNECT, Connector, Destination, connector},
+    access::{Access, CONNECT, Destination, PostgresLogin},
     observe::postgres::session::{OpenError, PostgresSession, StatementError},
     postmaster,
 };
@@ -54,15 +54,14 @@ impl Way {
     }
 
     pub(super) fn to_node(database: &str, node: &Node, access: &Access) -> Self {
-        let (mut login, connector) = access.over_network();
-        let destination = Destination::of(login.dbname(database), &connector);
-        Self::new(destination, access.is_admitted_by_name).to((node.address, node.postgres_port).into())
+        let destination = Destination::of_node(access.over_network().with_database(database), node);
+        Self::new(destination, access.is_admitted_by_name)
     }
 
     /// Returns `None` if the node's socket is unknown.
-    pub(super) fn by_socket(login: &Config, node: &Node) -> Option<Self> {
+    pub(super) fn by_socket(login: PostgresLogin, node: &Node) -> Option<Self> {
         node.socket_dir.as_ref()?;
-        let way = Self::new(Destination::of(login, &connector()), false);
+        let way = Self::new(Destination::of_node(login, node), false);
         Some(Self { socket: Some(node.clone()), ..way })
     }
 
@@ -86,9 +85,9 @@ impl Way {
         matches!(self.destination.wanted, SessionKind::ReadWrite | SessionKind::Primary)
     }
 
-    /// Returns the login, without a host.
-    pub(super) fn login(&self) -> (Config, Connector) {
-        (self.destination.login_elsewhere(), self.destination.connector.clone())
+    /// Returns the login for the inventory's nodes.
+    pub(super) fn login(&self) -> PostgresLogin {
+        self.destination.login_elsewhere()
     }
 
     pub(super) async fn open(&self) -> Result<PostgresSession, OpenError> {

@@ -34,6 +34,10 @@ const BACK_OFF: Duration = Duration::from_millis(200);
 /// The pause of a client that waits for its server to start. PostgreSQL logs each connection that it refuses meanwhile.
 const STARTING: Duration = Duration::from_secs(1);
 
+/// The fix for a client whose role netsplit did not know when it made the table.
+const NOT_GRANTED: &str = "netsplit opens its schema only to the users that connection strings name, so write the role that \
+    PostgreSQL sees as `user` in this client's `connect`";
+
 const READ_ONLY: &str = "the server is read-only";
 
 /// libpq stays at such a host, too.
@@ -93,7 +97,12 @@ impl Writer {
                 let session = self.way.open().await?;
                 let reached = self.own.prove(&session, Patience::USUAL).await?;
                 let look = timeout(Patience::USUAL, self.table.look(&session)).await;
-                let look = look.map_err(|_| StatementError::late())??;
+                let look = match look.map_err(|_| StatementError::late())? {
+                    Err(StatementError::Refused(code, why)) if code == SqlState::INSUFFICIENT_PRIVILEGE => {
+                        return Err(format!("{why}; {NOT_GRANTED}"));
+                    }
+                    look => look?,
+                };
                 if !look.has_table {
                     let dependents = session.first_column(Patience::USUAL, DEPENDENTS).await?;
                     if !dependents.is_empty() {

@@ -2,10 +2,10 @@
 
 use std::{io, time::Duration};
 
-use tokio_postgres::{Config, error::SqlState};
+use tokio_postgres::error::SqlState;
 
 use super::{OpenError, PostgresSession, StatementError, unless_refused};
-use crate::access::{CONNECT, ConnectError, Destination, Server, connect};
+use crate::access::{CONNECT, ConnectError, Destination, PostgresLogin, Server, connect};
 use netsplit_model::libpq::{Host, SessionKind};
 use netsplit_observe::timeout;
 
@@ -60,7 +60,7 @@ impl PostgresSession {
                 let servers = servers_of(to, host, limit).await.map_err(&mut failed).unwrap_or_default();
                 for server in servers {
                     let Miss { error, then } =
-                        match timeout(limit, Self::open_one(to, login, server, wanted)).await {
+                        match timeout(limit, Self::open_one(login, server, wanted)).await {
                             Ok(Ok(session)) => return Ok(session),
                             Ok(Err(miss)) => miss,
                             Err(_) => Miss { error: OpenError::late(), then: Then::NextAddress },
@@ -81,18 +81,13 @@ impl PostgresSession {
         })
     }
 
-    async fn open_one(
-        to: &Destination,
-        login: &Config,
-        server: Server,
-        wanted: SessionKind,
-    ) -> Result<Self, Miss> {
+    async fn open_one(login: &PostgresLogin, server: Server, wanted: SessionKind) -> Result<Self, Miss> {
         let place = match &server {
             Server::Tcp { address, .. } => address.to_string(),
             Server::Unix(path) => path.clone(),
             Server::Opened { name, .. } => name.clone().unwrap_or_default(),
         };
-        let session = Self::new(unless_refused(place, login, connect(login, &to.connector, server)).await?);
+        let session = Self::new(unless_refused(place, login, connect(login, server)).await?);
         let why = match session.why_not(wanted).await {
             Ok(None) => return Ok(session),
             Ok(Some(why)) => why.to_owned(),

@@ -205,6 +205,29 @@ async fn a_missing_table_is_a_gap_and_only_its_owner_makes_it_again() {
 }
 
 #[tokio::test]
+async fn a_table_that_is_made_again_is_granted_to_the_roles_of_the_run() {
+    let (send, grants) = mpsc::channel();
+    let mut bench = Bench::new(move |request, _| {
+        if let Request::Sql(_, sql) = request {
+            for grant in sql.split("; ").filter(|statement| statement.starts_with("GRANT")) {
+                send.send(grant.to_owned()).unwrap();
+            }
+        }
+        if is(request, "rolname IN ('Shop', 'o''neil')") {
+            return Some(row(&["\"Shop\""]));
+        }
+        is(request, "INSERT INTO").then(|| error("ERROR", "42P01"))
+    });
+    bench.writer.table = Table::named("t").shared_with(["Shop", "o'neil"].map(str::to_owned).into());
+    bench.writer.owns_table = true;
+    bench.write().await;
+    assert_eq!(
+        grants.try_iter().collect::<Vec<_>>(),
+        ["GRANT USAGE ON SCHEMA netsplit TO \"Shop\"", "GRANT SELECT, INSERT ON t TO \"Shop\""]
+    );
+}
+
+#[tokio::test]
 async fn only_a_refusal_that_an_application_would_meet_is_an_outage() {
     for (refused, code, is_own) in [
         (None, "28P01", true),

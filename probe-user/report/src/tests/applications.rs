@@ -242,3 +242,19 @@ fn an_application_has_a_lane() {
     let states: Vec<_> = lane.spans.iter().map(|span| span.state).collect();
     assert_eq!(states, [State::Well, State::Bad, State::Well]);
 }
+
+#[test]
+fn without_logs_an_error_still_lasts_and_the_timeline_names_the_option() {
+    let cluster =
+        netsplit_model::cluster::Inventory::parse(netsplit_fakes::host::INVENTORY, "x.toml").unwrap();
+    let story = || down_until(26.0).printed(3.0, "Exception in thread erika:").printed(4.0, "sent to erika");
+    let (mut filter, mut filtered) = (netsplit_judge::runner::OutputFilter::of_a_view(&cluster), story());
+    filtered.events = filtered.events.into_iter().flat_map(|event| filter.kept(event)).collect();
+
+    let (whole, mut unquoted) = (judged(story(), "1s"), judged(filtered, "1s"));
+    let said = closing(&unquoted, Paint::Plain);
+    assert!(said.contains("can still be broken") && !said.contains("erika"), "{said}");
+    assert_eq!(said.matches("would quote them").count(), 1, "{said}");
+    unquoted.figures.applications[0].lasting_errors[0] = "Exception in thread erika:".to_owned();
+    assert_eq!((unquoted.verdict, unquoted.figures), (whole.verdict, whole.figures));
+}

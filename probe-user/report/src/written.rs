@@ -34,7 +34,7 @@ pub(crate) struct Written<'d> {
     directory: &'d Path,
     /// By the path below the directory.
     checksums: BTreeMap<String, String>,
-    /// Whether the directory has checksums. Without them, each report counts as netsplit's.
+    /// Whether the directory has checksums. Without them, it is unknown who wrote a file.
     is_tracked: bool,
 }
 
@@ -78,7 +78,7 @@ impl<'d> Written<'d> {
             if self.has(&name, &text) {
                 continue;
             }
-            if self.look(&name) != Found::Other {
+            if self.look(&name) != Found::Other || !self.is_tracked {
                 self.write(&name, &text)?;
             } else if self.checksums.get(&name).is_some_and(|earlier| *earlier != checksum(text.as_bytes())) {
                 let path = self.directory.join(name);
@@ -91,25 +91,16 @@ impl<'d> Written<'d> {
         Ok(())
     }
 
-    /// Writes the reports, and then the checksums. A report has to be true, so the user's version of it gets another name.
+    /// Writes the reports, and then the checksums. A report has to be true, so it also replaces the user's version.
     pub(crate) fn finish_with(
         mut self,
         reports: impl IntoIterator<Item = (&'static str, String)>,
     ) -> Result<(), ReportError> {
         for (name, text) in reports {
-            let (path, text) = (self.directory.join(name), visible(&text));
-            if self.has(name, &text) {
-                continue;
+            let text = visible(&text);
+            if !self.has(name, &text) {
+                self.write(name, &text)?;
             }
-            if self.is_tracked && self.look(name) == Found::Other {
-                let copy = Owner::caller().keep_copy(&path).map_err(failed(&path))?;
-                tracing::warn!(
-                    "{} had text that netsplit did not write; {} keeps it",
-                    path.display(),
-                    copy.display()
-                );
-            }
-            self.write(name, &text)?;
         }
         let path = self.directory.join(CHECKSUMS);
         Owner::caller().write(&path, crate::directory::json(&self.checksums)?).map_err(failed(&path))
@@ -132,8 +123,19 @@ impl<'d> Written<'d> {
         }
     }
 
+    /// Keeps a copy of a text that the user may have written.
     fn write(&mut self, name: &str, text: &str) -> Result<(), ReportError> {
         let path = self.directory.join(name);
+        if self.look(name) == Found::Other {
+            let copy = Owner::caller().keep_copy(&path).map_err(failed(&path))?;
+            if self.is_tracked {
+                tracing::warn!(
+                    "{} had text that netsplit did not write; {} keeps it",
+                    path.display(),
+                    copy.display()
+                );
+            }
+        }
         Owner::caller().write(&path, text).map_err(failed(&path))?;
         self.checksums.insert(name.to_owned(), checksum(text.as_bytes()));
         Ok(())
@@ -172,19 +174,22 @@ mod tests {
     }
 
     #[test]
-    fn only_a_report_that_the_user_has_changed_gets_a_copy() {
+    fn only_a_report_that_the_user_may_have_changed_gets_a_copy() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path();
         // This directory has no checksums.
         fs::write(folder.join("report.md"), "old").unwrap();
         write(folder, "one", &[]);
         write(folder, "two", &[]);
-        assert_eq!(files(folder), ["report.md two"]);
+        assert_eq!(files(folder), ["report.md two", "report.md.~1~ old"]);
         for notes in ["signed", "signed again"] {
             fs::write(folder.join("report.md"), notes).unwrap();
             write(folder, "two", &[]);
         }
-        assert_eq!(files(folder), ["report.md two", "report.md.~1~ signed", "report.md.~2~ signed again"]);
+        assert_eq!(
+            files(folder),
+            ["report.md two", "report.md.~1~ old", "report.md.~2~ signed", "report.md.~3~ signed again"]
+        );
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub(super) struct Args {
     /// The inventory to write, which only you can read; `-` prints it
     #[arg(long, value_name = "FILE", default_value = "inventory.toml")]
     out: PathBuf,
-    /// Update the file if it exists. Your comments and all keys that netsplit does not find stay, and `FILE.~1~` keeps the old file
+    /// Update the file if it exists. Your comments and all keys that netsplit does not find stay, and a numbered copy such as `FILE.~1~` keeps the old file
     #[arg(long)]
     force: bool,
     /// The Patroni to take if a host has several: its scope, `SCOPE/GROUP` for Citus, its member's name, its configuration file or its

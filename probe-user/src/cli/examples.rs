@@ -33,7 +33,7 @@ pub(super) struct Args {
     /// The folder; creates it if it does not exist.
     #[arg(value_name = "DIR", default_value = FOLDER)]
     folder: PathBuf,
-    /// Also replace files that differ from the examples. `FILE.~1~` keeps your version.
+    /// Also replace files that differ from the examples. A numbered copy such as `FILE.~1~` keeps your version.
     #[arg(long)]
     force: bool,
 }

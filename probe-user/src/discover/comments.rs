@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use sha2::{Digest, Sha256};
 use toml_edit::{Decor, DocumentMut, Item, RawString, Table};
+use toml_parser::{Source, lexer::TokenKind};
 
 use netsplit_model::cluster::Inventory;
 
@@ -59,6 +60,16 @@ impl OwnComments {
     }
 }
 
+/// Appends the old comments whose key is gone, or has a new list.
+pub(super) fn with_missing_comments(mut text: String, old_text: &str) -> String {
+    let present: BTreeSet<&str> = comments(&text).collect();
+    let missing: Vec<&str> = comments(old_text).filter(|comment| !present.contains(comment)).collect();
+    for comment in missing {
+        text.extend([comment, "\n"]);
+    }
+    text
+}
+
 /// Returns the comments and the spaces before or after a part of a document.
 pub(super) fn raw(text: Option<&RawString>) -> &str {
     text.and_then(RawString::as_str).unwrap_or_default()
@@ -70,7 +81,8 @@ fn usual_comments(cluster: &Inventory) -> BTreeSet<String> {
 }
 
 fn comments(text: &str) -> impl Iterator<Item = &str> {
-    text.lines().map(str::trim).filter(|line| line.starts_with('#'))
+    let tokens = Source::new(text).lex().filter(|token| token.kind() == TokenKind::Comment);
+    tokens.map(|token| text[token.span().start()..token.span().end()].trim_end())
 }
 
 fn checksum(line: &str) -> String {

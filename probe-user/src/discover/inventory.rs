@@ -35,6 +35,13 @@ impl DiscoveredCluster {
             return;
         }
         keep_old_nodes(cluster, &old, &mut self.notes);
+        // netsplit has only guessed the keys of a node that it could not ask.
+        for node in &mut cluster.nodes {
+            let is_unasked = self.unasked.iter().any(|unasked| unasked.name.as_ref() == Some(&node.name));
+            if is_unasked && let Some(known) = old.node(&node.name) {
+                *node = Node { address: node.address, ..known.clone() };
+            }
+        }
         // The operator has not written this client, and it would keep the port of another section.
         let port = |cluster: &Inventory| cluster.haproxy.as_ref().map(|haproxy| haproxy.primary.port());
         if has_client_of_haproxy(&old)
@@ -258,6 +265,7 @@ fn full_name(cluster: &Inventory) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::discover::search::UnaskedNode;
     use netsplit_model::cluster::{Client, HaproxyEndpoints, Timings};
 
     #[test]
@@ -324,6 +332,21 @@ mod tests {
         found.keep_old_tables(old, &|_| ());
         let written = Inventory::parse(&found.written(&[]).unwrap(), "x.toml").unwrap();
         assert_eq!((written.names(), &written.protect[..]), (vec!["web", "h2", "backup"], &ways[..]));
+    }
+
+    #[test]
+    fn a_guess_replaces_no_key_of_a_node_that_is_down() {
+        let cluster = |transport: &str, postgres_port| {
+            let node = Node::new("pg1", transport.parse().unwrap(), [10, 0, 0, 1].into());
+            Inventory::new("main", Timings::DEFAULT, vec![Node { postgres_port, ..node }])
+        };
+        let old = cluster("ssh:admin@db1:2222", 5433);
+        let unasked = UnaskedNode { name: Some("pg1".to_owned()), address: None, unknown: String::new() };
+        let mut found =
+            DiscoveredCluster { cluster: Some(cluster("ssh:pg1", 5432)), ..DiscoveredCluster::default() };
+        found.unasked.push(unasked);
+        found.keep_old_tables(old.clone(), &|_| ());
+        assert_eq!(found.cluster, Some(old));
     }
 
     #[test]

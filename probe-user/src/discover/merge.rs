@@ -5,7 +5,7 @@ use toml_edit::{ArrayOfTables, Decor, DocumentMut, Item, Key, Table, Value};
 
 use super::{
     Discovery,
-    comments::{OwnComments, mark, raw},
+    comments::{OwnComments, mark, raw, with_missing_comments},
     inventory::{is_plain, is_same_cluster},
 };
 use netsplit_model::cluster::{Inventory, InventoryFile};
@@ -67,7 +67,7 @@ fn merge(old: &OldInventory, new_text: &str, cluster: &Inventory) -> miette::Res
     let mut after: DocumentMut = new_text.parse().into_diagnostic()?;
     let mut merger = Merger { has_looked: !is_plain(cluster), ..Merger::default() };
     merger.table("", "", &before, &mut after);
-    let text = format!("{after}{}{}", merger.loose_comments, raw(Some(before.trailing())));
+    let text = with_missing_comments(after.to_string(), &before.to_string());
     InventoryFile::parse(&text, "the new inventory").wrap_err(
         "`--force` cannot keep all keys of the old inventory: delete this key there, or write another file with `--out`",
     )?;
@@ -80,16 +80,12 @@ struct Merger {
     has_looked: bool,
     kept: Vec<String>,
     changed: Vec<String>,
-    /// The user's comments whose key or heading is gone.
-    loose_comments: String,
 }
 
 impl Merger {
     /// `name` is the table's own key, and `path` is what messages write before its keys.
     fn table(&mut self, name: &str, path: &str, old: &Table, new: &mut Table) {
-        if new.is_implicit() {
-            self.loose_comments += raw(old.decor().prefix());
-        } else {
+        if !new.is_implicit() {
             add_comments(old.decor(), new.decor_mut());
         }
         let is_changed = |key: &str| match (old.get(key), new.get(key)) {
@@ -103,12 +99,9 @@ impl Merger {
             if let Some((mut new_key, new_item)) = new.get_key_value_mut(inner_name) {
                 if new_item.is_value() {
                     add_comments(key.leaf_decor(), new_key.leaf_decor_mut());
-                } else {
-                    self.loose_comments += raw(key.leaf_decor().prefix());
                 }
                 self.item(inner_name, place, item, new_item);
             } else if has_other_subject || (self.has_looked && SEEN_ABSENT.contains(&(name, key.get()))) {
-                self.loose_comments += raw(key.leaf_decor().prefix());
                 self.changed.push(place);
             } else {
                 keep(key, item, new);
@@ -150,7 +143,6 @@ impl Merger {
             if let Some(same) = index.and_then(|index| new.get_mut(index)) {
                 self.table(name, &format!("{place}."), &entry, same);
             } else if name == "node" {
-                self.loose_comments += raw(entry.decor().prefix());
                 self.changed.push(place);
             } else {
                 detach(&mut entry);
@@ -254,11 +246,11 @@ patroni_log = "/var/log/patroni.log"
 [[node]]
 name = "pg3"
 transport = "ssh:db3"
-address = "10.0.0.3"
+address = "10.0.0.3" # by the window
 
 [patroni]
 watchdog = true
-nofailover = ["pg2"]
+nofailover = ["pg2"] # until April
 
 # From the vault.
 [postgres]

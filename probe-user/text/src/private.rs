@@ -84,15 +84,17 @@ impl Owner {
     }
 
     /// Writes a whole file in one step, so a process that is killed leaves the old content or the new one. A file that it replaces keeps
-    /// its owner. It replaces a symbolic link, and leaves the link's target alone.
+    /// its owner, unless that is root. It replaces a symbolic link, and leaves the link's target alone.
     pub fn write(self, path: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
         self.write_bytes(path, content.as_ref())
     }
 
     fn write_bytes(self, path: &Path, content: &[u8]) -> io::Result<()> {
         let owner = match fs::symlink_metadata(path) {
-            Ok(old) if old.is_file() => Self { uid: old.uid(), gid: old.gid() },
-            Ok(old) if !old.is_symlink() => return Err(io::Error::other("it is no regular file")),
+            Ok(old) if !old.is_file() && !old.is_symlink() => {
+                return Err(io::Error::other("it is no regular file"));
+            }
+            Ok(old) if old.is_file() && old.uid() != 0 => Self { uid: old.uid(), gid: old.gid() },
             _ => self,
         };
         let folder = path.parent().unwrap_or(Path::new("."));

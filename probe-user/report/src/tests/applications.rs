@@ -246,7 +246,7 @@ fn an_application_has_a_lane() {
 #[test]
 fn without_logs_an_error_still_lasts_and_the_timeline_names_the_option() {
     let cluster =
-        netsplit_model::cluster::Inventory::parse(netsplit_fakes::host::INVENTORY, "x.toml").unwrap();
+        netsplit_model::cluster::Inventory::new("main", netsplit_model::cluster::Timings::FAST, Vec::new());
     let story = || down_until(26.0).printed(3.0, "Exception in thread erika:").printed(4.0, "sent to erika");
     let (mut filter, mut filtered) = (netsplit_judge::runner::OutputFilter::of_a_view(&cluster), story());
     filtered.events = filtered.events.into_iter().flat_map(|event| filter.kept(event)).collect();

@@ -123,6 +123,10 @@ fn message_of_patroni(message: &str) -> String {
     if let Some((setting, _)) = message.split_once(" from ").filter(|_| message.starts_with("Changed ")) {
         return format!("{setting} {LEFT_OUT}");
     }
+    // Patroni repeats a parameter of PostgreSQL that it does not know, or whose value is wrong.
+    if let Some((parameter, _)) = message.split_once(" value=").filter(|_| message.contains("parameter=")) {
+        return format!("{parameter} value={LEFT_OUT}");
+    }
     for stream in ["stdout=", "stderr="] {
         if let Some(output) = message.trim_start().strip_prefix(stream).filter(|output| !output.is_empty()) {
             return format!(" {stream}{}", known_line(output).as_deref().unwrap_or(LEFT_OUT));
@@ -176,6 +180,11 @@ mod tests {
                 "FATAL:  invalid input syntax for type integer: […] 4711",
                 "FATAL:  invalid input syntax for type integer: […]",
             ),
+            (
+                "WARNING",
+                "Removing unexpected parameter=a value=4711",
+                "Removing unexpected parameter=a value=[…]",
+            ),
             ("DEBUG", "request 4711", "[…]"),
             ("NOTICE", "a callback says 4711", "[…]"),
             ("INFO", "no action\n  a callback says 4711", "no action"),
@@ -194,6 +203,7 @@ mod tests {
     fn what_the_servers_and_their_tools_say_of_themselves_stays() {
         for (level, text) in [
             ("", ""),
+            ("", "FATAL:  kein pg_hba.conf-Eintrag für Host »10.0.0.1«"),
             ("", "localhost:5432 - no response"),
             ("", "12:00 [7] LOG:  database system is shut down"),
             ("", "FATAL:  recovery aborted because of insufficient parameter settings"),

@@ -32,7 +32,7 @@ const OF_FAILURES: &str = "could not |cannot |invalid |unrecognized |incorrect |
     sorry, too many|too many connections|remaining connection slots|number of requested standby|out of memory|out of shared memory|\
     password authentication|Peer authentication|certificate authentication|unsupported frontend protocol|permission denied|\
     role |database |private key file|pre-existing shared memory|WAL |timeline |backup_label |standby |hot standby|replication |\
-    logical replication slot|logical decoding|archive |parameter |no pg_hba.conf|pg_hba.conf rejects";
+    logical replication slot|logical decoding|archive |parameter ";
 
 /// The beginnings of lines in which Patroni's tools quote the answer to their own statement.
 const OF_TOOLS: [&str; 3] = ["pg_rewind: ", "pg_basebackup: ", "psycopg"];
@@ -55,8 +55,8 @@ pub struct LogFilter {
 }
 
 impl LogFilter {
-    /// Returns what a record keeps of the next entry. Of a line that is left out, it keeps the `searched` texts that the line has.
-    pub fn kept(&mut self, entry: &LogEntry, searched: &[String]) -> Option<LogEntry> {
+    /// Returns what a record keeps of the next entry.
+    pub fn kept(&mut self, entry: &LogEntry) -> Option<LogEntry> {
         let mut lines = entry.text.split('\n');
         let mut kept: Vec<Cow<'_, str>> = Vec::new();
         if LogEntry::LEVELS.contains(&&*entry.level) || entry.text.is_empty() {
@@ -64,9 +64,6 @@ impl LogFilter {
             kept.extend(lines.next().map(Cow::from));
         }
         kept.extend(lines.filter_map(|line| self.line(line)));
-        let shown = kept.join("\n");
-        let hidden = searched.iter().filter(|text| entry.text.contains(*text) && !shown.contains(*text));
-        kept.extend(hidden.map(|text| format!("{LEFT_OUT} {text} {LEFT_OUT}").into()));
         (!kept.is_empty()).then(|| LogEntry { text: kept.join("\n"), ..entry.clone() })
     }
 
@@ -173,7 +170,8 @@ pub(crate) fn own_words(line: &str) -> Option<String> {
     let (head, message) = split(line)?;
     let message = harmless(head, message)?;
     let begins_with = |known: &str| known.split('|').any(|words| without_code(&message).starts_with(words));
-    let words = if !FATAL.iter().any(|level| head.ends_with(level)) || begins_with(OF_THE_SERVER) {
+    let is_fatal = FATAL.iter().any(|level| head.ends_with(level));
+    let words = if !is_fatal || begins_with(OF_THE_SERVER) || message.contains("pg_hba.conf") {
         &*message
     } else if !begins_with(OF_FAILURES) {
         LEFT_OUT
@@ -236,11 +234,11 @@ mod tests {
     use super::*;
 
     /// Filters each line as an entry of its own, as if the log were read after each.
-    fn kept(log: &str, searched: &[String]) -> String {
+    fn kept(log: &str) -> String {
         let mut filter = LogFilter::default();
         let entries =
             log.lines().map(|line| LogEntry::plain(line).unwrap_or_else(|| LogEntry::foreign(line)));
-        entries.filter_map(|entry| Some(filter.kept(&entry, searched)?.text)).collect::<Vec<_>>().join("\n")
+        entries.filter_map(|entry| Some(filter.kept(&entry)?.text)).collect::<Vec<_>>().join("\n")
     }
 
     #[test]
@@ -265,7 +263,7 @@ mod tests {
             "LOG:  statement: SELECT 4711 -- (PID 1) was terminated by signal 9",
             &long,
         ] {
-            assert_eq!(kept(&format!("{log}\nserver promoting"), &[]), "server promoting", "{log}");
+            assert_eq!(kept(&format!("{log}\nserver promoting")), "server promoting", "{log}");
         }
     }
 
@@ -278,45 +276,33 @@ mod tests {
             "pg_rewind: error: could not fetch remote file \"x\": ERROR:  permission denied",
             "    except Exception:  # any",
         ] {
-            assert_eq!(kept(line, &[]), line);
+            assert_eq!(kept(line), line);
         }
         assert_eq!(
-            kept("FATAL:  invalid value for \"a\": \"4711\" here", &[]),
+            kept("FATAL:  invalid value for \"a\": \"4711\" here"),
             "FATAL:  invalid value for […] here"
         );
-        assert_eq!(
-            kept(r#"{"error_severity":"PANIC","message":"full","statement":"4711"}"#, &[]),
-            "PANIC:  full"
-        );
+        assert_eq!(kept(r#"{"error_severity":"PANIC","message":"full","statement":"4711"}"#), "PANIC:  full");
     }
 
     #[test]
     fn a_statement_inside_a_traceback_is_left_out() {
         let mut entry = LogEntry::plain("2026-01-26 14:02:35,835 ERROR: got ERROR:  own").unwrap();
         entry.text += "\n  File x\nSTATEMENT:  4711\n\t4711\nKeyError";
-        assert_eq!(
-            LogFilter::default().kept(&entry, &[]).unwrap().text,
-            "got ERROR:  own\n  File x\nKeyError"
-        );
+        assert_eq!(LogFilter::default().kept(&entry).unwrap().text, "got ERROR:  own\n  File x\nKeyError");
     }
 
     #[test]
     fn a_long_statement_takes_no_line_of_the_next_entry() {
         let log = format!("LOG:  {}\n2026-01-26 14:02:35,835 ERROR: no\nTraceback", "x".repeat(SPLIT_FROM));
-        assert_eq!(kept(&log, &[]), "no\nTraceback");
-    }
-
-    #[test]
-    fn an_expectation_still_finds_its_text() {
-        let searched = ["duplicate key", "deadlock"].map(str::to_owned);
-        assert_eq!(kept("ERROR:  duplicate key 4711", &searched), "[…] duplicate key […]");
+        assert_eq!(kept(&log), "no\nTraceback");
     }
 
     /// Each file has lines of a real server as `stderr`, `csvlog`, `jsonlog` and `syslog`. Its application's value is 4711.
     #[test]
     fn each_version_and_destination_keeps_the_reasons_and_no_statement() {
         for log in [include_str!("postgres_log/16.14.txt"), include_str!("postgres_log/18.6.txt")] {
-            let kept = kept(log, &[]);
+            let kept = kept(log);
             assert!(!kept.contains("4711") && !kept.contains("launcher"), "{kept}");
             assert_eq!(kept.matches("was terminated by signal 9").count(), 8, "{kept}");
             let reasons: Vec<_> =
@@ -327,6 +313,6 @@ mod tests {
             ];
             assert_eq!(reasons, expected.repeat(4));
         }
-        assert_eq!(kept("[5] PANIC:  full#012STATEMENT:  4711", &[]), "[5] PANIC:  full");
+        assert_eq!(kept("[5] PANIC:  full#012STATEMENT:  4711"), "[5] PANIC:  full");
     }
 }

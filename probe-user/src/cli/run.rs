@@ -316,7 +316,7 @@ fn one(
     let connect = &HostConnector {
         sites: labs.sites(&LabNeeds::default()),
         applications: labs.applications.clone(),
-        logs: labs.logs,
+        logs: labs.logs(),
     };
     let cluster = Cluster { inventory, connect, cutting: &labs.cutting };
     let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;

@@ -51,7 +51,7 @@ pub(crate) struct Labs<'s> {
     /// The applications of every run.
     pub(crate) applications: Vec<Application>,
     /// What the user wants a record to keep of logs.
-    pub(crate) logs: runner::Logs,
+    pub(crate) chosen_logs: runner::Logs,
     /// The further application of each job's id, if a comparison varies it.
     pub(crate) varied: BTreeMap<String, Application>,
     /// Whether a run on a lab begins only when the primary's machine also leads etcd.
@@ -96,7 +96,7 @@ impl<'s> Labs<'s> {
             pace: Duration::ZERO,
             room: None,
             applications: Vec::new(),
-            logs: runner::Logs::default(),
+            chosen_logs: runner::Logs::default(),
             varied: BTreeMap::new(),
             joins_leaders: false,
         }
@@ -161,6 +161,11 @@ impl<'s> Labs<'s> {
         self.main.as_ref().is_some_and(|main| {
             main.options.system.is_some() && (main.ours || *cluster != LabNeeds::default())
         })
+    }
+
+    /// Returns what the record of a run keeps of logs.
+    pub(crate) fn logs(&self) -> runner::Logs {
+        if self.is_lab() { self.chosen_logs.in_a_lab() } else { self.chosen_logs }
     }
 
     fn on_main<T>(&self, look: impl FnOnce(&Cluster<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
@@ -272,8 +277,7 @@ impl ClusterPool for Labs<'_> {
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
         let applications = self.applications.iter().chain(self.varied.get(job.id)).cloned().collect();
-        let logs = if self.is_lab() { self.logs.in_a_lab() } else { self.logs };
-        let connect = &HostConnector { sites: self.sites(cluster), applications, logs };
+        let connect = &HostConnector { sites: self.sites(cluster), applications, logs: self.logs() };
         let cluster = Cluster { inventory: &inventory, connect, cutting: &cutting };
         let _turn = self.room.as_ref().map(|room| room.enter(self.stop));
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)

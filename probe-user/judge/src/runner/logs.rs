@@ -157,22 +157,22 @@ impl OutputFilter {
     }
 
     fn entry(&mut self, event: &Event, whole: &LogEntry) -> Option<LogEntry> {
-        let mut entry =
-            self.of_patroni.entry(event.node.clone()).or_default().kept(whole, &self.searched.in_logs)?;
+        let quotable = self.of_patroni.entry(event.node.clone()).or_default().kept(whole);
+        let mut text = quotable.as_ref().map_or_default(|entry| entry.text.clone());
+        if let Some(entry) = quotable.as_ref().filter(|_| self.logs != Logs::All) {
+            text = known_entry(entry).text;
+            if !quotable_lines(&text).eq(quotable_lines(&entry.text)) {
+                self.note_left_out(event);
+            }
+        }
         let mut searched: Vec<&str> = self.searched.in_logs.iter().map(String::as_str).collect();
         // In a log of an unknown format, these words make an expectation about tracebacks unknown.
-        searched.extend(entry.text.contains(LogEntry::TRACEBACK).then_some(LogEntry::TRACEBACK));
-        if self.logs != Logs::All {
-            entry = known_entry(&entry);
+        if quotable.as_ref().is_some_and(|entry| entry.text.contains(LogEntry::TRACEBACK)) {
+            searched.push(LogEntry::TRACEBACK);
         }
-        let lines: Vec<_> = entry.text.split('\n').map(Secrets::in_foreign_line).collect();
-        entry.text = with_searched(&lines.join("\n"), &whole.text, &searched);
-        if entry.level.is_empty()
-            && (entry.text == LEFT_OUT || entry.text.starts_with(LogEntry::UNKNOWN_FORMAT))
-        {
-            self.note_left_out(event);
-        }
-        Some(entry)
+        let lines: Vec<_> = text.split('\n').map(Secrets::in_foreign_line).collect();
+        let text = with_searched(&lines.join("\n"), &whole.text, &searched);
+        (quotable.is_some() || !text.is_empty()).then(|| LogEntry { text, ..whole.clone() })
     }
 
     fn server_line(&mut self, event: &Event, whole: &ServerLine) -> Option<ServerLine> {
@@ -226,6 +226,15 @@ impl OutputFilter {
 /// Returns an observation without its earlier state, which is another line.
 fn alone<T: OfKind>(after: T) -> Observation {
     T::observation(Change { before: None, after })
+}
+
+/// Returns the lines of an entry that a report can quote. An indented line after the first one is a part of a traceback.
+fn quotable_lines(text: &str) -> impl Iterator<Item = &str> {
+    let mut lines = text.lines();
+    lines
+        .next()
+        .into_iter()
+        .chain(lines.filter(|line| line.starts_with(|first: char| !first.is_whitespace())))
 }
 
 /// Adds the searched texts that the `whole` text has, and that its `kept` part lacks.

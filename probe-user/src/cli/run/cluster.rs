@@ -90,7 +90,7 @@ impl RunClusterArgs {
         applications::reach(applications)?;
         let with_applications = |mut labs: Labs<'s>| {
             labs.applications = applications.to_vec();
-            labs.logs = self.logs.choice();
+            labs.chosen_logs = self.logs.choice();
             labs
         };
         let Some(options) = self.options(purpose)? else {
@@ -127,7 +127,7 @@ impl RunClusterArgs {
             agreed(
                 scenarios.into_iter(),
                 cluster,
-                &HostConnector { sites: labs.sites(&LabNeeds::default()), applications, logs: labs.logs },
+                &HostConnector { sites: labs.sites(&LabNeeds::default()), applications, logs: labs.logs() },
                 &labs.cutting,
                 agent,
                 self.yes,

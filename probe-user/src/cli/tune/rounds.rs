@@ -126,7 +126,7 @@ impl Rounds<'_> {
             .map(|it| Labs::of(options.numbered(*it), Cutting::default(), self.stop))
             .collect();
         for lab in &mut labs {
-            lab.logs = self.logs;
+            lab.chosen_logs = self.logs;
             lab.joins_leaders = question.leaders_together;
         }
         let (directory, mut progress) = (self.directory.join(&share.folder), Progress { name, output });

@@ -68,7 +68,7 @@ struct Kept {
 impl LineLimit {
     /// Returns the next line without the statements and details of PostgreSQL.
     pub fn without_statements(&mut self, line: &str) -> Option<String> {
-        Some(self.filter.kept(&LogEntry::foreign(line), &[])?.text)
+        Some(self.filter.kept(&LogEntry::foreign(line))?.text)
     }
 
     /// Returns what the record keeps of the next line. It masks the secrets before it shortens the line, so that no part of one stays.

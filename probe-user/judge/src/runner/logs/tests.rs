@@ -27,6 +27,7 @@ fn kept(logs: Logs) -> Vec<Event> {
     };
     let events = [
         Event::now(Some("pg1"), Source::Log, None, LogEntry::foreign("a callback has fenced erika")),
+        Event::now(Some("pg1"), Source::Log, None, LogEntry::foreign("DETAIL:  erika is fenced")),
         Event::now(Some("pg1"), Source::Log, None, ServerLine::new("db", "cannot replicate erika")),
         Event::now(Some("pg1"), Source::Log, None, ServerLine::new("postgres", "LOG:  shutting down")),
         Event::now(None, Source::Log, None, line),
@@ -44,7 +45,7 @@ fn kept(logs: Logs) -> Vec<Event> {
 #[test]
 fn only_all_logs_have_a_row() {
     for (logs, rows, notes, stay) in [
-        (Logs::All, 6, 0, &["shutting down", "aborted"][..]),
+        (Logs::All, 6, 0, &["[…] fenced […]", "shutting down", "aborted"][..]),
         (Logs::Known, 0, 1, &["[…] fenced […]", "shutting down", "aborted", "[…] in sync […]", "late"]),
         (Logs::None, 0, 0, &["[…] in sync […]", "late"]),
     ] {

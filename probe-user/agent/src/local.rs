@@ -453,7 +453,7 @@ impl Local {
             }
             Request::Act(action) => return self.act(&action, stop),
             Request::EndMaintenance => {
-                let undone = PATRONI.end_maintenance(self.cluster()?, true);
+                let undone = netsplit_postgres::end_maintenance_of_run(self.cluster()?);
                 return Ok(Answer::PutBack(act::summary([undone].into_iter())));
             }
             Request::Undo { script, has_booted } => return self.undo(&script, has_booted),

@@ -17,7 +17,7 @@ mod system;
 mod tests_of_moves;
 
 pub use access::probe_client;
-pub use act::PATRONI;
+pub use act::{PATRONI, end_maintenance_of_run};
 #[doc(hidden)]
 pub use discover::machine::describe_machine;
 pub use discover::{discover, discover_chosen, discover_machine};

@@ -30,7 +30,7 @@ pub(crate) fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
     let (Some(before), Some(after)) = (before, Cluster::at(ordered, Checkpoint::End)) else {
         return Vec::new();
     };
-    let mut warnings = Vec::from_iter(lost_slots(&before, after.so_far));
+    let mut warnings = lost_slots(&before, after.so_far);
     let standbys: Vec<_> = outside_standbys(ordered).difference(&after.listed_standbys()).cloned().collect();
     if !standbys.is_empty() {
         warnings.push(Warning::LostOutsideStandbys { standbys });
@@ -38,25 +38,29 @@ pub(crate) fn lost_dependents(ordered: &[&Event]) -> Vec<Warning> {
     warnings
 }
 
-/// Returns the slots that a new primary lacked at its promotion. Patroni, or a slot's reader, can make a lost slot again, but that
+/// Returns the slots that new primaries lacked at their promotions, each slot once. Patroni, or a slot's reader, can make a lost slot again, but that
 /// lacks the changes in between. Without a promotion, the slot's own reader may have dropped it.
-fn lost_slots(before: &Cluster<'_>, so_far: &[&Event]) -> Option<Warning> {
-    let [old] = &before.view.writable()[..] else { return None };
-    let mut timeline = before.view.inside.get(old)?.as_ref()?.timeline;
-    let needed = slots_of(old, before.so_far);
+fn lost_slots(before: &Cluster<'_>, so_far: &[&Event]) -> Vec<Warning> {
+    let [old] = &before.view.writable()[..] else { return Vec::new() };
+    let Some(Some(inside)) = before.view.inside.get(old) else { return Vec::new() };
+    let mut timeline = inside.timeline;
+    let mut kept = slots_of(old, before.so_far);
+    let mut warnings = Vec::new();
     for (place, event) in so_far.iter().enumerate().skip(before.so_far.len()) {
         if let (Some(node), Some(InsideState::Answers(inside))) = (&event.node, event.after())
             && inside.writable()
             && inside.timeline > timeline
         {
             timeline = inside.timeline;
-            let slots: Vec<_> = needed.difference(&slots_of(node, &so_far[..place])).cloned().collect();
+            let own = slots_of(node, &so_far[..place]);
+            let slots: Vec<_> = kept.difference(&own).cloned().collect();
+            kept.retain(|slot| own.contains(slot));
             if !slots.is_empty() {
-                return Some(Warning::LostSlots { slots, primary: node.clone() });
+                warnings.push(Warning::LostSlots { slots, primary: node.clone() });
             }
         }
     }
-    None
+    warnings
 }
 
 impl<'r> Cluster<'r> {

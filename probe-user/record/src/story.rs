@@ -119,6 +119,7 @@ impl Story {
             store: String::new(),
             lab: None,
             hosts: BTreeMap::new(),
+            default_limits: None,
             nodes: NODES.map(str::to_owned).into(),
             accept: None,
         };

@@ -11,8 +11,8 @@ use netsplit_model::{
 /// Protected addresses.
 #[derive(Debug, clap::Args)]
 pub(super) struct ProtectArgs {
-    /// Refuse rules that would cut packets between a node and these addresses: ADDR or ADDR/LENGTH, with or without :PORT. If ADDR is
-    /// the node's own and not among the rule's peers, netsplit at most warns. The inventory's `protect` and the variable
+    /// Refuse rules that would cut packets between a node and these addresses: ADDR or ADDR/LENGTH, with or without :PORT. ADDR can be
+    /// a node's own. The inventory's `protect` and the variable
     /// `NETSPLIT_PROTECT` add more
     #[arg(long, value_name = "ADDR[:PORT]", value_delimiter = ',')]
     protect: Vec<Protected>,

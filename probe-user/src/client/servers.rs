@@ -3,15 +3,16 @@
 use std::{
     collections::BTreeSet,
     io,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs},
     time::Duration,
 };
 
+use rustix::io::Errno;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::shell;
-use netsplit_model::{at_once, document::in_a_row};
+use netsplit_agent::observe::probe::try_port;
+use netsplit_model::{at_once, document::in_a_row, events::ProbeMet, shell};
 
 /// How long an address may take to accept a connection, if its name has others.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -79,11 +80,22 @@ impl Server {
         addresses.dedup();
         let resolved = addresses.clone();
         if addresses.len() > 1 {
-            let tried = at_once(&addresses, |it| TcpStream::connect_timeout(it, PATIENCE).map(|_| *it));
+            let tried = at_once(&addresses, |it| if_open(*it));
             let (open, closed): (Vec<_>, Vec<_>) = tried.into_iter().partition(Result::is_ok);
             addresses = if open.is_empty() { closed } else { open }.into_iter().collect::<Result<_, _>>()?;
         }
         Ok(Self { name: name.to_owned(), addresses, resolved })
+    }
+}
+
+/// Returns the address if its port is open. The server gets no connection.
+fn if_open(address: SocketAddr) -> io::Result<SocketAddr> {
+    match try_port(address, None, PATIENCE) {
+        Ok(_) => Ok(address),
+        Err(ProbeMet::Silence) => Err(Errno::TIMEDOUT.into()),
+        Err(ProbeMet::NoWay) => Err(Errno::HOSTUNREACH.into()),
+        Err(ProbeMet::Failed(why)) => Err(io::Error::other(why)),
+        Err(_) => Err(Errno::CONNREFUSED.into()),
     }
 }
 

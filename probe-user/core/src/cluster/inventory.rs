@@ -37,7 +37,7 @@ pub struct Inventory {
     /// Patroni's `citus.group`, if the nodes are one group of a Citus cluster. Its keys are below `SCOPE/GROUP/`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub citus_group: Option<u32>,
-    /// Addresses whose cut netsplit refuses, such as `10.0.0.0/24:22`. For a node's own address, it at most warns.
+    /// Addresses whose cut netsplit refuses, such as `10.0.0.0/24:22`. A node's own address counts, too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub protect: Vec<Protected>,
     /// An address that moves between the machines, such as that of keepalived or vip-manager. netsplit watches which machines hold it. It

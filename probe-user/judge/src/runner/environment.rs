@@ -22,5 +22,6 @@ pub(super) fn environment(scenario: &Scenario, inventory: &Inventory, host: Host
         nodes: inventory.nodes.iter().map(|node| node.name.clone()).collect(),
         hosts: host.hosts,
         accept: Some(scenario.accept.or(&inventory.accept)),
+        default_limits: Some(Environment::DEFAULT_LIMITS),
     }
 }

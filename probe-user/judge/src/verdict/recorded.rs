@@ -7,7 +7,7 @@ use super::{
     warnings,
 };
 use netsplit_model::{
-    accept::Accept,
+    accept::{Accept, Any, CountLimit},
     cluster::{Setup, Timings},
     events::{Checkpoint, Environment, Event, LeftBehind, MadeFrom, Recording, StepMark},
     traffic::RuleTraffic,
@@ -83,7 +83,12 @@ impl<'r> RecordedRun<'r> {
 fn limits(scenario: &Scenario, environment: Option<&Environment>) -> Accept {
     let Some(environment) = environment else { return scenario.accept.on(None) };
     let accept = environment.accept.as_ref().unwrap_or(&scenario.accept);
-    accept.on(environment.system.as_ref())
+    let mut accept = accept.on(environment.system.as_ref());
+    // A stored run keeps the defaults under which it ran.
+    if environment.default_limits.is_none() {
+        accept.lost_slots.get_or_insert(CountLimit::Any(Any::Any));
+    }
+    accept
 }
 
 fn left_behind(ordered: &[&Event]) -> Vec<LeftBehind> {

@@ -9,17 +9,25 @@ use netsplit_core::cluster::Inventory;
 /// The logical slots that a reader could use, as far as netsplit could ask.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slots {
+    /// Whether the kind of system has such slots.
+    pub are_possible: bool,
     /// The slots of each node that has answered.
     pub by_node: BTreeMap<String, BTreeSet<String>>,
-    /// The slots of the server that the client `app` reaches. A proxy does not say which node that is.
-    pub on_route: BTreeSet<String>,
+    /// The slots of the server that the client `app` reaches, if that has answered. A proxy does not say which node that is.
+    pub on_route: Option<BTreeSet<String>>,
 }
 
 impl Slots {
     /// Adds what another host has seen.
     pub fn join(&mut self, other: Self) {
         self.by_node.extend(other.by_node);
-        self.on_route.extend(other.on_route);
+        self.on_route = self.on_route.take().or(other.on_route);
+        self.are_possible |= other.are_possible;
+    }
+
+    /// Returns whether the cluster can have slots, and no server has answered.
+    pub fn are_unseen(&self) -> bool {
+        self.are_possible && self.by_node.is_empty() && self.on_route.is_none()
     }
 
     /// Returns each slot that a failover can lose, with the nodes that can take over and were not seen to have it.
@@ -27,7 +35,7 @@ impl Slots {
     /// Of two clusters, a node of the other one takes over only if a site is promoted (`across_sites`).
     pub fn at_risk(&self, cluster: &Inventory, across_sites: bool) -> BTreeMap<&str, BTreeSet<String>> {
         let mut at_risk = BTreeMap::new();
-        for slot in self.by_node.values().flatten().chain(&self.on_route) {
+        for slot in self.by_node.values().chain(&self.on_route).flatten() {
             let has_slot = |node: &str| self.by_node.get(node).is_some_and(|slots| slots.contains(slot));
             let holders: Vec<&str> = cluster.names().into_iter().filter(|node| has_slot(node)).collect();
             let mut lacking = BTreeSet::new();
@@ -74,7 +82,8 @@ mod tests {
             cluster.patroni.nofailover = names(nofailover);
             let by_node =
                 cluster.nodes.iter().zip(answers).map(|(node, slots)| (node.name.clone(), names(slots)));
-            let slots = Slots { by_node: by_node.collect(), on_route: names(on_route) };
+            let slots =
+                Slots { by_node: by_node.collect(), on_route: Some(names(on_route)), are_possible: true };
             let found = slots.at_risk(&cluster, false).remove("feed").unwrap_or_default();
             assert_eq!(found, names(lacking), "{answers:?} {nofailover}");
         }

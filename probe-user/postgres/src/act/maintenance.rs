@@ -49,7 +49,7 @@ pub(super) fn switch_on(
     }
     let cluster = context.cluster.clone();
     let note = Note::of(&NotedChange::of_maintenance(&cluster), &cluster);
-    context.until_end.push(note, move || end_maintenance(&cluster, true));
+    context.until_end.push(note, move || end_maintenance_of_run(&cluster));
     let answer = request();
     // Without an answer from before the request, the pause may be an operator's.
     if before.is_some() {
@@ -57,11 +57,22 @@ pub(super) fn switch_on(
         // An interrupted request can have arrived, so an interruption does not end this.
         rest::run(observer(context.cluster), async {
             if is_confirmed || pause_now(access, nodes).await == Some(Pause::Unmarked) {
-                set_pause(access, nodes, Some(MARK)).await;
+                mark(access, nodes).await;
             }
         })?;
     }
     answer
+}
+
+/// Patroni refuses a change that meets another one. If the mark stays away, the end of the run reports the pause as left behind.
+async fn mark(access: &Access, nodes: &[&Node]) {
+    const TRIES: usize = 3;
+    for _ in 0..TRIES {
+        if !matches!(set_pause(access, nodes, Some(MARK)).await.status, Some(409 | 503)) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
 }
 
 async fn set_pause(access: &Access, nodes: &[&Node], value: Option<&str>) -> Answered {
@@ -127,8 +138,33 @@ async fn unaware(access: &Access, nodes: &[&Node], on: bool, patience: Duration)
     }
 }
 
-/// Ends the maintenance mode that a run has switched on, if it is still that one. Without `undo`, only says that it is on.
+/// Why netsplit looks for its pause.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occasion {
+    /// It only says what is left to undo.
+    Status,
+    /// `revert --all` has found a note, which can be old.
+    Revert,
+    /// The run that has asked for a pause ends. A pause without the mark can be its own, so that is left behind.
+    EndOfRun,
+}
+
+/// Ends the maintenance mode of a run that is gone, if it is still that one. Without `undo`, only says that it is on.
 pub(crate) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
+    end(cluster, if undo { Occasion::Revert } else { Occasion::Status })
+}
+
+/// Ends the maintenance mode that this run has switched on. Fails if a pause stays on. Each of two clusters has a mode of its own.
+pub fn end_maintenance_of_run(cluster: &Inventory) -> Undone {
+    let sites = cluster.site_clusters();
+    if sites.is_empty() {
+        return end(cluster, Occasion::EndOfRun);
+    }
+    let each: Vec<Undone> = sites.iter().map(|(_, site)| end(site, Occasion::EndOfRun)).collect();
+    each.into_iter().try_fold(None, |done, undone| Ok(done.or(undone?)))
+}
+
+fn end(cluster: &Inventory, occasion: Occasion) -> Undone {
     let mut nodes: Vec<&Node> = cluster.nodes.iter().collect();
     nodes.sort_by_key(|node| !is_here(&node.transport));
     let (access, scope) = (&Access::of(cluster), &cluster.scope);
@@ -136,12 +172,19 @@ pub(crate) fn end_maintenance(cluster: &Inventory, undo: bool) -> Undone {
     let work = async {
         match pause_now(access, &nodes).await {
             None => Err(left("maintenance mode may still be on: no Patroni answers".to_owned())),
-            Some(Pause::Unmarked) if undo => {
-                let what = "maintenance mode stays on, because netsplit cannot prove that it began this one";
-                Ok(Some(format!("{what}; `{}` ends it", left(String::new()).command)))
+            Some(Pause::Off) => Ok(None),
+            Some(Pause::Unmarked) => {
+                let stays = left(
+                    "maintenance mode stays on, because netsplit cannot prove that it began this one"
+                        .to_owned(),
+                );
+                match occasion {
+                    Occasion::Status => Ok(None),
+                    Occasion::Revert => Ok(Some(format!("{}; `{}` ends it", stays.what, stays.command))),
+                    Occasion::EndOfRun => Err(stays),
+                }
             }
-            Some(Pause::Off | Pause::Unmarked) => Ok(None),
-            Some(Pause::Marked) if undo => {
+            Some(Pause::Marked) if occasion != Occasion::Status => {
                 let answer = set_pause(access, &nodes, None).await;
                 if answer.status != Some(200) {
                     return Err(left(format!("maintenance mode is still on: {}", answer.body)));
@@ -224,6 +267,13 @@ mod tests {
     }
 
     #[test]
+    fn a_pause_without_the_mark_is_left_behind_at_the_end_of_a_run() {
+        let (cluster, pause) = cluster(json!(true));
+        let left = end_maintenance_of_run(&cluster).expect_err("it stays on");
+        assert_eq!((left.command.as_str(), &*lock(&pause)), ("patronictl resume main", &json!(true)));
+    }
+
+    #[test]
     fn a_run_ends_its_own_pause_and_leaves_that_of_an_operator() {
         for (before, is_interrupted, is_replaced, after) in [
             (Value::Null, false, false, Value::Null),
@@ -253,7 +303,8 @@ mod tests {
                 // An operator runs `patronictl resume`, and then `patronictl pause`.
                 *lock(&pause) = json!(true);
             }
-            assert_eq!(until_end.undo().failed, []);
+            let failed = until_end.undo().failed;
+            assert_eq!(failed.iter().any(LeftBehind::is_maintenance), is_replaced, "{failed:?}");
             assert_eq!(*lock(&pause), after, "{is_interrupted} {is_replaced}");
         }
     }

@@ -9,6 +9,7 @@ mod site;
 use reqwest::Method;
 
 use crate::access::Access;
+pub use maintenance::end_maintenance_of_run;
 use netsplit_act::{ActError, ActionContext, ClusterManager, Undone};
 use netsplit_model::{
     agent::{ActionOutcome, Operation, PatroniChange, PatroniRequest, Via},

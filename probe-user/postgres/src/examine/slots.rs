@@ -9,6 +9,7 @@ use crate::{
     access::Access,
     observe::postgres::{
         clients::{Leader, OwnCluster},
+        inside::USABLE_SLOTS,
         session::PostgresSession,
     },
 };
@@ -16,14 +17,9 @@ use netsplit_host::{block_on, is_here, within};
 use netsplit_model::{agent::Slots, cluster::Inventory};
 use netsplit_observe::Identity;
 
-/// No reader can use an invalid slot. A failover slot is temporary on a standby until it is ready. Older versions lack some columns.
-const USABLE_SLOTS: &str = "SELECT slot_name FROM pg_catalog.pg_replication_slots AS slot
-    WHERE slot_type = 'logical' AND NOT temporary AND to_jsonb(slot) ->> 'wal_status' IS DISTINCT FROM 'lost'
-      AND to_jsonb(slot) ->> 'invalidation_reason' IS NULL";
-
 /// Asks the nodes of this host at their Unix sockets. If the client `app` is on this host, asks the other nodes with its login.
 pub(crate) fn slots(cluster: &Inventory, access: &Access, identity: Identity<'_>) -> Slots {
-    let mut slots = Slots::default();
+    let mut slots = Slots { are_possible: true, ..Slots::default() };
     for node in cluster.nodes_with_data().filter(|node| is_here(&node.transport)) {
         let inside = async { usable_slots(session_inside(node, access).await.ok()?).await };
         if let Ok(Some(own)) = block_on(inside) {
@@ -54,7 +50,11 @@ async fn as_client(cluster: &Inventory, access: &Access, own: &OwnCluster, nodes
     let answers = join_all(nodes.iter().map(async |&node| {
         Some((node.to_owned(), usable_slots(direct.session_with(node).await.ok()?).await?))
     }));
-    Some(Slots { by_node: answers.await.into_iter().flatten().collect(), on_route })
+    Some(Slots {
+        are_possible: true,
+        by_node: answers.await.into_iter().flatten().collect(),
+        on_route: Some(on_route),
+    })
 }
 
 async fn usable_slots(session: PostgresSession) -> Option<BTreeSet<String>> {

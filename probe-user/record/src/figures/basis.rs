@@ -44,9 +44,7 @@ pub(super) enum Basis<'a> {
         group: Word,
         figure: &'a Figure,
     },
-    SlotsAtPromotion {
-        primary: &'a str,
-    },
+    SlotsAtPromotions,
     /// The cluster's own outage, beside a longer one of an application.
     OfCluster {
         figure: &'a Figure,

@@ -222,13 +222,17 @@ impl Figures {
 
     /// Adds the warnings about what depended on the cluster, and judges the lost slots among them.
     pub fn add_lost_dependents(&mut self, ordered: &[&Event], accept: &Accept) {
+        let mut lost = 0;
         for warning in lost_dependents(ordered) {
-            if let Warning::LostSlots { slots, primary } = &warning {
-                let count = u32::try_from(slots.len()).unwrap_or(u32::MAX);
-                let figure = Figure::exactly(count.into(), Basis::SlotsAtPromotion { primary });
-                self.lost_slots = Some(figure.judge(Limit::LOST_SLOTS.in_force(accept)));
+            if let Warning::LostSlots { slots, .. } = &warning {
+                lost += slots.len();
             }
             self.warnings.push(warning);
+        }
+        if lost > 0 {
+            let figure =
+                Figure::exactly(u32::try_from(lost).unwrap_or(u32::MAX).into(), Basis::SlotsAtPromotions);
+            self.lost_slots = Some(figure.judge(Limit::LOST_SLOTS.in_force(accept)));
         }
     }
 

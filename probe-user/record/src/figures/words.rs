@@ -36,9 +36,7 @@ impl fmt::Display for Basis<'_> {
                 write!(f, "{} ({})", figure.rests_on, client_in_words(client))
             }
             Self::OfGroup { group, figure } => write!(f, "group {group}: {}", figure.rests_on),
-            Self::SlotsAtPromotion { primary } => {
-                write!(f, "the slots that {primary} lacked at its promotion")
-            }
+            Self::SlotsAtPromotions => f.write_str("the slots that a new primary lacked at its promotion"),
             Self::OfCluster { figure } => write!(f, "as to the cluster's own outage, {}", figure.rests_on),
         }
     }

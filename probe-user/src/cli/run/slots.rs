@@ -7,7 +7,7 @@ use crate::{
 };
 use netsplit_judge::scenario::{PreparedScenario, Step};
 use netsplit_model::{
-    accept::{Accept, Limit},
+    accept::{ANY, Accept, Limit},
     agent::{Ability, Agent, CheckResult, Request, Slots, TO_THE_END},
     cluster::Inventory,
     document::in_a_row,
@@ -67,11 +67,24 @@ fn refuse(failovers: &[Failover], cluster: &Inventory, agent: Option<&dyn Agent>
     };
     let slots: Slots = slots.map_err(refused)?;
     for Failover { name, accept, across_sites } in failovers {
+        let Some(most) = Limit::LOST_SLOTS.in_force(accept) else { continue };
+        // A run waits for a lab whose servers are down, or says why it cannot begin.
+        if slots.are_unseen() && cluster.lab.is_none() {
+            let why =
+                format!("{name} can lose a logical slot, and netsplit could ask no PostgreSQL for its slots");
+            let fix = format!(
+                "`netsplit doctor --cluster FILE` says which login is missing. To run without this check, write `{}` and a `because` into [accept]",
+                Limit::LOST_SLOTS.line(ANY)
+            );
+            return Err(no_run(cluster, &why, Some(fix)));
+        }
         let at_risk = in_words(&slots, cluster, *across_sites);
         let count = f64::from(u32::try_from(at_risk.len()).unwrap_or(u32::MAX));
-        if Limit::LOST_SLOTS.in_force(accept).is_some_and(|most| count > most) {
-            let why =
-                format!("{name} can cause a failover that loses a logical slot: {}", listed(at_risk, "; "));
+        if count > most {
+            let why = format!(
+                "{name} can lose a logical slot, by a failover or the rebuild of a node: {}",
+                listed(at_risk, "; ")
+            );
             let fix = format!(
                 "{KEEP}. To accept the loss, write `{}` and a `because` into [accept] of the inventory, the suite or the scenario",
                 Limit::LOST_SLOTS.line(count)
@@ -129,6 +142,27 @@ mod tests {
         }
     }
 
+    struct NoLogin;
+
+    impl Agent for NoLogin {
+        fn ask(&self, _: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
+            Ok(Answer::Slots(Slots { are_possible: true, ..Slots::default() }))
+        }
+    }
+
+    #[test]
+    fn slots_that_netsplit_cannot_read_need_the_limit_any() {
+        let mut cluster = cluster(&["pg1", "pg2"]);
+        for (limit, is_refused) in [("", true), ("lost_slots = 5", true), ("lost_slots = 'any'", false)] {
+            cluster.accept = toml::from_str(limit).unwrap();
+            assert_eq!(
+                refuse_loss_of_slots_by_search("map", &cluster, Some(&NoLogin)).is_err(),
+                is_refused,
+                "{limit}"
+            );
+        }
+    }
+
     #[test]
     fn a_fault_needs_a_limit_for_all_slots_at_risk() {
         const SWITCHOVER: &str = "switchover = '@any-replica'";
@@ -158,8 +192,8 @@ mod tests {
         let refusal = refuse_loss_of_slots_by_search("hunt", &cluster, Some(&TwoSlots)).unwrap_err();
         assert_eq!(
             refusal.to_string(),
-            "no run can begin on `orders`: the hunt can cause a failover that loses a logical slot: `audit` is not on pg2; \
-             `feed` is not on pg2"
+            "no run can begin on `orders`: the hunt can lose a logical slot, by a failover or the rebuild of a node: \
+             `audit` is not on pg2; `feed` is not on pg2"
         );
         assert!(refusal.help().unwrap().to_string().contains("`lost_slots = 2`"));
     }

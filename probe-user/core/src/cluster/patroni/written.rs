@@ -75,7 +75,7 @@ impl Inventory {
             add("The nodes are this group of a Citus cluster.", "", line("citus_group", group)?);
         }
         if !self.protect.is_empty() {
-            let about = "Operators reach the cluster this way, so netsplit refuses a cut of it, or warns.";
+            let about = "Operators reach the cluster this way, so netsplit refuses a cut of it.";
             add(about, "", line("protect", &self.protect)?);
         }
         if let Some(address) = &self.virtual_address {

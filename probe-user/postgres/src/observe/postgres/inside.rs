@@ -52,6 +52,17 @@ const SMART: u32 = 4;
 /// For how long a process must wait for the same thing to be reported.
 const LONG_WAIT: Duration = Duration::from_secs(1);
 
+/// The logical slots that a reader can use. A failover slot is temporary on a standby until it is ready. Older versions lack some columns.
+macro_rules! usable_slots {
+    () => {
+        "pg_catalog.pg_replication_slots AS slot
+         WHERE slot_type = 'logical' AND NOT temporary AND to_jsonb(slot) ->> 'wal_status' IS DISTINCT FROM 'lost'
+           AND to_jsonb(slot) ->> 'invalidation_reason' IS NULL"
+    };
+}
+
+pub(crate) const USABLE_SLOTS: &str = concat!("SELECT slot_name FROM ", usable_slots!());
+
 /// In recovery, the timeline is that of the WAL being received. If no WAL is being received, it is the control file's.
 /// On a primary, it is in the name of the current WAL file, immediately after a promotion; the control file has it only
 /// after the next checkpoint.
@@ -62,7 +73,7 @@ const LONG_WAIT: Duration = Duration::from_secs(1);
 /// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
 ///
 /// The seventh column has what processes wait for, other than for work. The three before the last say how a standby replays.
-const PREPARE: &str = "
+const PREPARE: &str = concat!("
 PREPARE netsplit_look AS
 SELECT pg_is_in_recovery(),
        current_setting('transaction_read_only'),
@@ -87,8 +98,7 @@ SELECT pg_is_in_recovery(),
        CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,
        current_setting('recovery_min_apply_delay', true) <> '0',
        CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
-       (SELECT string_agg(slot_name, ' ') FROM pg_replication_slots AS slot
-         WHERE slot_type = 'logical' AND NOT temporary AND to_jsonb(slot) ->> 'wal_status' IS DISTINCT FROM 'lost')";
+       (SELECT string_agg(slot_name, ' ') FROM ", usable_slots!(), ")");
 
 const LOOK: &str = "EXECUTE netsplit_look";
 

@@ -46,8 +46,9 @@ fn remove_folder(path: &Path) -> Result<(), LabError> {
 
 /// Copies the logs and configurations of a failed lab to a folder that is not removed. It belongs to the user who has typed the command.
 pub(super) fn keep_logs(layout: &Layout) {
-    let of_machines = Machine::possible().into_iter().map(|machine| layout.folder(machine.name));
-    for folder in of_machines.chain([layout.root()]) {
+    let entries = fs::read_dir(layout.root()).into_iter().flatten().flatten();
+    let folders = entries.map(|entry| entry.path()).filter(|path| path.is_dir());
+    for folder in folders.chain([layout.root()]) {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             let from = entry.path();
             let worth =

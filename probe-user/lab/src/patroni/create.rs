@@ -74,6 +74,7 @@ impl Startup<'_, '_> {
                 self.write(&pgbouncer::config_file(layout, host), &pgbouncer::config(layout, host))?;
             }
             if let Some(follows) = self.shape.virtual_address {
+                files::make_folder(Owner::process(), &keepalived::folder(layout))?;
                 let config = keepalived::config(layout, self.options, host, follows);
                 files::write(Owner::process(), &keepalived::config_file(layout, host), &config)?;
                 self.write(&keepalived::check_file(layout, host), &keepalived::check(layout, host, follows))?;

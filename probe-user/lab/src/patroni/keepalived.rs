@@ -23,9 +23,14 @@ const IS_PRIMARY: &str = r#"exec 3<>/dev/tcp/127.0.0.1/8008 || exit 1
 printf 'GET /primary HTTP/1.0\r\n\r\n' >&3
 [[ $(cat <&3) == HTTP/1.?" 200"* ]]"#;
 
-/// Returns the path of its files without their extension. keepalived uses them as root, so they are in no folder of the servers' user.
+/// Returns the folder of its configurations and pid files. keepalived uses them as root, so it is no folder of the servers' user.
+pub(crate) fn folder(layout: &Layout) -> PathBuf {
+    layout.root().join(NAME)
+}
+
+/// Returns the path of a node's files without their extension.
 fn stem(layout: &Layout, host: Machine) -> PathBuf {
-    layout.root().join(format!("{NAME}-{host}"))
+    folder(layout).join(host.name)
 }
 
 pub(crate) fn config_file(layout: &Layout, host: Machine) -> PathBuf {

@@ -1,6 +1,6 @@
 //! The images of Debian that `netsplit lab hosts` and the tests boot.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Command};
+use std::{fs, io::ErrorKind, os::unix::fs::PermissionsExt, path::Path, process::Command};
 
 use crate::{
     SetupError,
@@ -8,6 +8,9 @@ use crate::{
     program::{self, Stop},
     venv::make_readable,
 };
+
+/// The folder of all images.
+const FOLDER: &str = "/var/lib/netsplit/hosts";
 
 /// The root folder of the Debian that is booted as hosts.
 pub const IMAGE: &str = "/var/lib/netsplit/hosts/bookworm";
@@ -81,6 +84,18 @@ pub(crate) const PACEMAKER: Image = Image {
     units: "corosync pacemaker",
 };
 
+/// Keeps other users out of the images. An image has programs that run as root for every user, and gets no updates. Its files have the ids
+/// of this machine's accounts.
+pub fn close_images() -> Result<(), SetupError> {
+    let folder = Path::new(FOLDER);
+    fs::set_permissions(folder, fs::Permissions::from_mode(0o700)).map_err(SetupError::cannot_make(folder))
+}
+
+/// Returns whether this process cannot see which images are there.
+pub(crate) fn are_hidden() -> bool {
+    fs::read_dir(FOLDER).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
+}
+
 impl Image {
     pub(crate) fn packages(&self) -> Vec<&'static str> {
         [COMMON_PACKAGES, self.own_packages].concat()
@@ -100,8 +115,7 @@ impl Image {
         let failed = || SetupError::cannot_make(folder);
         let parent = folder.parent().unwrap_or(folder);
         make_readable(parent)?;
-        // An image has programs that run as root for every user, and gets no updates. Its files have the ids of this machine's accounts.
-        fs::set_permissions(parent, fs::Permissions::from_mode(0o700)).map_err(failed())?;
+        close_images()?;
         let draft = tempfile::tempdir_in(parent).map_err(failed())?;
         let tree = draft.path().join("tree");
         let (path, text) = NO_CLUSTER;

@@ -23,7 +23,7 @@ mod system;
 mod venv;
 
 pub use error::SetupError;
-pub use image::IMAGE;
+pub use image::{IMAGE, close_images};
 #[doc(hidden)]
 pub use image::PACEMAKER_IMAGE;
 pub use install::Installer;

@@ -73,7 +73,8 @@ impl Needs {
             self.program(program, &[package]);
         }
         if !image.is_complete() {
-            self.name(image.what);
+            let doubt = if image::are_hidden() { ", unless root has installed it" } else { "" };
+            self.name(&format!("{}{doubt}", image.what));
             self.images.insert(image);
         }
     }

@@ -64,6 +64,8 @@ impl BootedHosts {
 
     /// Makes the laptop and the network, but boots no host. `world.sh` runs the script `addition` in its own shell.
     fn start_world(image: &str, programs: &Path, policies: &Path, addition: &str) -> Result<Self, LabError> {
+        // The hosts also work from a folder that root cannot change, such as one that is mounted read-only.
+        let _ = netsplit_setup::close_images();
         let start = |source| LabError::Start { daemon: "unshare".to_owned(), source };
         let mut world = Command::new("unshare")
             .args([

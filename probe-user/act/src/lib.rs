@@ -78,11 +78,11 @@ fn run(words: &[String], context: &ActionContext<'_>) -> Result<ActionOutcome, A
     let [program, arguments @ ..] = words else {
         return Err(ActError::Impossible("there is nothing to run".to_owned()));
     };
-    let mut command = script::command_of_words(program, arguments);
-    if let Some(node) = context.node.or(context.cluster.nodes.first()) {
-        let shell = Shell::on(context.cluster, node);
-        if context.node.is_some() { shell } else { shell.about_no_node() }.give_variables(&mut command);
-    }
+    let shell = match context.node {
+        Some(node) => Some(Shell::on(context.cluster, node)),
+        None => context.cluster.nodes.first().map(|first| Shell::on(context.cluster, first).about_no_node()),
+    };
+    let command = script::command_of_words(program, arguments, shell.as_ref());
     let program = Program { command, words: netsplit_model::secrets::outline_of_arguments(words) };
     let succeeded = format!("`{}` succeeded", program.words);
     within(context.place(), || program.succeed(context.timeout, context.stop))??;

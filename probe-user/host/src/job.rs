@@ -90,7 +90,7 @@ impl JobShell {
     /// Starts a command as the user who has called netsplit. Returns it with the pipe that has its stdout and its stderr.
     pub fn start(&self, text: &str) -> Result<(Job, ChildStderr), NoResult> {
         let is_elsewhere = !matches!(self.place, Target::Local | Target::Netns(_));
-        let mut command = script::command_inside(KEEPER, text);
+        let mut command = script::shell_inside(KEEPER);
         command.arg(&self.folder).arg(is_elsewhere.to_string());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         for name in &self.not_inherited {
@@ -108,7 +108,7 @@ impl JobShell {
         unsafe { command.pre_exec(detach) };
         let user = (!is_elsewhere && is_in_shell_of_root()).then(|| "0".to_owned());
         let shell = Shell::at(self.place.clone(), user, None, self.variables.clone());
-        let mut job = Job { keeper: shell.spawn(command, false)?, end: Arc::default() };
+        let mut job = Job { keeper: shell.spawn(command, text, false)?, end: Arc::default() };
         let (Some(status), Some(output)) = (job.keeper.stdout.take(), job.keeper.stderr.take()) else {
             unreachable!("both are pipes");
         };

@@ -5,65 +5,72 @@
 
 use std::process::Command;
 
-use crate::file_name;
+use crate::{Shell, file_name};
 use netsplit_model::shell::word;
 
 const VARIABLE: &str = "NETSPLIT_SCRIPT";
 
-/// The argument of `-c` that runs the script. The programs that the script starts do not inherit the variable, and its lines keep their numbers.
-const RUN: &str = r#"eval "unset NETSPLIT_SCRIPT; $NETSPLIT_SCRIPT""#;
+/// The argument of `-c` that runs the script. The programs that the script starts do not inherit the variable, and its lines keep their
+/// numbers. Without the variable, the shell fails, so a script that got lost is never a success.
+const RUN: &str = r#"eval "unset NETSPLIT_SCRIPT; ${NETSPLIT_SCRIPT?}""#;
 
 const SHELLS: [&str; 6] = ["sh", "ash", "dash", "bash", "ksh", "zsh"];
 
 /// Returns the command that runs a script in `/bin/sh`.
 pub fn command(script: &str) -> Command {
     let mut command = Command::new("/bin/sh");
-    command.args(["-c", RUN]).env(VARIABLE, script);
+    give(command.args(["-c", RUN]), script);
     command
 }
 
-/// Returns the command that runs a script in `/bin/sh`, in a session of its own.
-pub(crate) fn command_in_own_session(script: &str) -> Command {
+/// Returns a `/bin/sh` in a session of its own, which runs the script that it is [given](give).
+pub(crate) fn shell_in_own_session() -> Command {
     let mut command = Command::new("setsid");
-    command.args(["/bin/sh", "-c", RUN]).env(VARIABLE, script);
+    command.args(["/bin/sh", "-c", RUN]);
     command
 }
 
-/// Returns the command that runs `wrapper`, a script of netsplit's own. The wrapper starts the user's script by `/bin/sh -c "$1"`.
-pub(crate) fn command_inside(wrapper: &str, script: &str) -> Command {
+/// Returns a `/bin/sh` that runs `wrapper`, a script of netsplit's own. The wrapper starts the script that it is [given](give) by
+/// `/bin/sh -c "$1"`.
+pub(crate) fn shell_inside(wrapper: &str) -> Command {
     let mut command = Command::new("/bin/sh");
-    command.args(["-c", wrapper, "sh", RUN]).env(VARIABLE, script);
+    command.args(["-c", wrapper, "sh", RUN]);
     command
 }
 
-/// Returns the command for a program with its arguments. The script of `sh -c SCRIPT` and the values of `env NAME=VALUE` go into its
-/// environment.
-pub fn command_of_words(program: &str, mut arguments: &[String]) -> Command {
+/// Gives a shell its script. Call it after all other changes of the shell's environment.
+pub(crate) fn give(shell: &mut Command, script: &str) {
+    shell.env(VARIABLE, script);
+}
+
+/// Returns the command for a program with its arguments, and with the variables of `shell`. The script of `sh -c SCRIPT` and the values of
+/// `env NAME=VALUE` go into its environment.
+pub fn command_of_words(program: &str, arguments: &[String], shell: Option<&Shell>) -> Command {
+    let (values, program, arguments) = match position_behind_env(program, arguments) {
+        Some(position) => (&arguments[..position], arguments[position].as_str(), &arguments[position + 1..]),
+        None => (&[][..], program, arguments),
+    };
     let mut command = Command::new(program);
-    let mut started = program;
-    if file_name(program) == "env" {
-        while let [first, rest @ ..] = arguments
-            && !first.starts_with('-')
-        {
-            arguments = rest;
-            let Some((name, value)) = first.split_once('=') else {
-                command.arg(first);
-                started = first;
-                break;
-            };
-            command.env(name, value);
-        }
+    if let Some(shell) = shell {
+        shell.give_variables(&mut command);
     }
-    match position_of_script(started, arguments) {
-        Some(position) => {
-            command.args(&arguments[..position]).arg(RUN).args(&arguments[position + 1..]);
-            command.env(VARIABLE, &arguments[position]);
-        }
-        None => {
-            command.args(arguments);
-        }
+    command.envs(values.iter().filter_map(|value| value.split_once('=')));
+    if let Some(position) = position_of_script(program, arguments) {
+        command.args(&arguments[..position]).arg(RUN).args(&arguments[position + 1..]);
+        give(&mut command, &arguments[position]);
+    } else {
+        command.args(arguments);
     }
     command
+}
+
+/// Returns which argument is the program that `env` starts, if `env` has no options.
+fn position_behind_env(program: &str, arguments: &[String]) -> Option<usize> {
+    if file_name(program) != "env" {
+        return None;
+    }
+    let position = arguments.iter().position(|word| word.starts_with('-') || !word.contains('='))?;
+    (!arguments[position].starts_with('-')).then_some(position)
 }
 
 /// Returns which argument is the script, if the program is a shell that runs one by `-c`.
@@ -97,21 +104,34 @@ pub fn syntax_check(script: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use netsplit_model::cluster::Target;
 
     /// Prints the arguments of its shell, and the environment of a program that it starts.
     const SHOW: &str = "PASSWORD=of-shop-71 true; cat /proc/$$/cmdline; env; echo \"$0 $1\"; exit 3";
 
     fn of_words(words: &[&str]) -> Command {
         let arguments: Vec<_> = words[1..].iter().copied().map(str::to_owned).collect();
-        command_of_words(words[0], &arguments)
+        let variables = [("PGPASSWORD".to_owned(), "of-the-system".to_owned())].into();
+        command_of_words(words[0], &arguments, Some(&Shell::at(Target::Local, None, None, variables)))
+    }
+
+    fn given(mut shell: Command, script: &str) -> Command {
+        give(&mut shell, script);
+        shell
+    }
+
+    #[test]
+    fn a_shell_without_its_script_fails() {
+        assert!(!command("true").env_clear().output().unwrap().status.success());
+        assert!(command("").output().unwrap().status.success());
     }
 
     #[test]
     fn a_script_is_neither_in_arguments_nor_in_the_environment_of_its_programs() {
         for (mut command, last_line) in [
             (command(SHOW), "/bin/sh "),
-            (command_in_own_session(SHOW), "/bin/sh "),
-            (command_inside(r#"cat /proc/$$/cmdline; /bin/sh -c "$1""#, SHOW), "/bin/sh "),
+            (given(shell_in_own_session(), SHOW), "/bin/sh "),
+            (given(shell_inside(r#"cat /proc/$$/cmdline; /bin/sh -c "$1""#), SHOW), "/bin/sh "),
             (of_words(&["sh", "-c", SHOW, "name", "one"]), "name one"),
             (of_words(&["/bin/bash", "--norc", "-euo", "pipefail", "-c", "--", SHOW, "a", "b"]), "a b"),
             (of_words(&["env", "A=1", "sh", "-ec", SHOW]), "sh "),
@@ -124,10 +144,11 @@ mod tests {
     }
 
     #[test]
-    fn the_values_of_env_are_no_arguments() {
+    fn the_values_of_env_are_no_arguments_and_replace_those_of_the_system() {
         let mut command = of_words(&["env", "PGPASSWORD=a=b", "printenv", "PGPASSWORD"]);
-        assert_eq!(command.get_args().collect::<Vec<_>>(), ["printenv", "PGPASSWORD"]);
+        assert_eq!(command.get_args().collect::<Vec<_>>(), ["PGPASSWORD"]);
         assert_eq!(command.output().unwrap().stdout, b"a=b\n");
+        assert!(of_words(&["env", "PATH=/nowhere", "/bin/sh", "-c", ":"]).status().unwrap().success());
     }
 
     #[test]
@@ -137,6 +158,7 @@ mod tests {
             &["sh", "file.sh", "-c", "x"],
             &["sh", "-nc", "if"],
             &["sh", "-c"],
+            &["env", "A=1"],
             &["env", "-i", "A=1", "sh", "-c", "x"],
         ] {
             assert_eq!(of_words(words).get_args().collect::<Vec<_>>(), words[1..]);

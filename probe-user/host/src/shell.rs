@@ -145,10 +145,10 @@ impl Shell {
         stop: &dyn Fn(u32) -> bool,
     ) -> Result<Ended, NoResult> {
         let (stdout, stderr) = (output_file()?, output_file()?);
-        let mut command = script::command_inside(GUARD, text);
+        let mut command = script::shell_inside(GUARD);
         command.process_group(0);
         command.stdin(Stdio::piped()).stdout(duplicate(&stdout)?).stderr(duplicate(&stderr)?);
-        let mut child = self.spawn(command, self.keeps_rights)?;
+        let mut child = self.spawn(command, text, self.keeps_rights)?;
         // `Child::wait` would close the input, and `GUARD` would kill the command.
         let _input = child.stdin.take();
         let pid = child.id();
@@ -178,28 +178,40 @@ impl Shell {
     /// Starts a command that reads lines, with pipes for its input and both outputs. It starts in `folder` if it can enter that. It is killed
     /// with its children when its input closes.
     pub fn keep_running(&self, text: &str, folder: Option<&Path>) -> Result<Child, NoResult> {
-        let mut command = script::command_inside(RELAY, text);
+        let mut command = script::shell_inside(RELAY);
         command.arg(folder.unwrap_or("".as_ref())).arg(EXIT).process_group(0);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        self.spawn(command, false)
+        self.spawn(command, text, false)
     }
 
     /// Starts a server of a lab, in a session of its own and with its output in `log`. It keeps running when this process ends. It has all of
     /// its user's rights, because a server may need them, for example to move an address.
     pub fn start_server(&self, text: &str, log: File) -> Result<Child, NoResult> {
-        let mut command = script::command_in_own_session(text);
+        let mut command = script::shell_in_own_session();
         command.stdin(Stdio::null()).stdout(duplicate(&log)?).stderr(log);
-        self.spawn(command, true)
+        self.spawn(command, text, true)
     }
 
     fn identity(&self) -> Result<Identity, NoResult> {
         Identity::at(&self.place, self.user.as_deref())
     }
 
-    pub(crate) fn spawn(&self, mut command: Command, keeps_rights: bool) -> Result<Child, NoResult> {
-        let identity = self.identity()?;
-        identity.describe(&mut command);
+    /// Gives a shell its folder, its environment and its script. The script comes last, because a container replaces the whole environment.
+    fn prepare(&self, command: &mut Command, identity: &Identity, text: &str) {
+        identity.describe(command);
         self.give_variables(command.current_dir(self.folder.as_deref().unwrap_or("/".as_ref())));
+        script::give(command, text);
+    }
+
+    /// Starts a shell of [`script`], which runs `text`.
+    pub(crate) fn spawn(
+        &self,
+        mut command: Command,
+        text: &str,
+        keeps_rights: bool,
+    ) -> Result<Child, NoResult> {
+        let identity = self.identity()?;
+        self.prepare(&mut command, &identity, text);
         // The thread takes the place and the user, and the child inherits them. So no code runs between fork and exec.
         let start = || {
             on_own_thread(|| -> io::Result<Child> {
@@ -312,6 +324,18 @@ mod tests {
         let text = "PGPASSWORD=of-shop-71 cat /proc/$$/cmdline /proc/$PPID/cmdline; env";
         let printed = run(text, LONG).expect("it runs").stdout;
         assert!(printed.contains(GUARD) && !printed.contains("of-shop-71"), "{printed}");
+    }
+
+    #[test]
+    fn a_script_arrives_in_the_environment_of_a_container() {
+        let container = Identity::of_container(std::process::id());
+        let mut command = script::shell_in_own_session();
+        Shell::at(Target::Local, None, None, BTreeMap::new()).prepare(
+            &mut command,
+            &container,
+            "echo it runs",
+        );
+        assert_eq!(command.output().expect("a shell").stdout, b"it runs\n");
     }
 
     #[test]

@@ -83,6 +83,11 @@ impl Identity {
         Ok(Self { account: Some(account), container: Some(pid), variables })
     }
 
+    #[cfg(test)]
+    pub(crate) fn of_container(first_process: u32) -> Self {
+        Self { account: None, container: Some(first_process), variables: Arc::default() }
+    }
+
     pub(crate) fn owner(&self) -> Owner {
         self.account
             .as_ref()

@@ -23,9 +23,9 @@ mod system;
 mod venv;
 
 pub use error::SetupError;
-pub use image::{IMAGE, close_images};
 #[doc(hidden)]
 pub use image::PACEMAKER_IMAGE;
+pub use image::{IMAGE, close_images};
 pub use install::Installer;
 pub use needs::Needs;
 pub use postgres::with_postgres_version;

@@ -3,6 +3,7 @@
 use std::{
     fs,
     net::IpAddr,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
@@ -57,9 +58,25 @@ pub(crate) fn data_dir(postmaster: &Process) -> Option<PathBuf> {
     fs::read_link(format!("/proc/{}/cwd", postmaster.pid())).ok()
 }
 
-/// Returns the path by which this process reaches a node's Unix socket now. If `socket_dir` has no socket,
-/// which may be only the default, the running server says where it is.
+/// Returns the path by which this process reaches a node's Unix socket now. While the server is down, another user can listen in a
+/// folder such as `/tmp`. Such a socket must get no password.
 pub(crate) fn socket(node: &Node) -> Result<PathBuf, OpenError> {
+    let socket = find_socket(node)?;
+    let of_data = node.data_dir.as_ref().and_then(|data| path_on(&node.transport, &data.join("PG_VERSION")).ok());
+    if let Some(Ok(data)) = of_data.map(fs::metadata)
+        && let Ok(own) = fs::symlink_metadata(&socket)
+        && ![0, data.uid()].contains(&own.uid())
+    {
+        return Err(OpenError::Own(format!(
+            "{} belongs to another user than the node's `data_dir`, so netsplit does not log in there; correct `socket_dir`",
+            socket.display()
+        )));
+    }
+    Ok(socket)
+}
+
+/// If `socket_dir` has no socket, which may be only the default, the running server says where it is.
+fn find_socket(node: &Node) -> Result<PathBuf, OpenError> {
     let inside =
         |folder: &Path| socket_on(&node.transport, &folder.join(format!(".s.PGSQL.{}", node.postgres_port)));
     let unnamed = || OpenError::Own("the inventory names no `socket_dir`".to_owned());
@@ -113,6 +130,25 @@ pub(crate) fn stage_of_shutdown(node: &Node) -> Option<Stage> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_socket_of_another_user_is_not_used() {
+        let data = tempfile::tempdir().unwrap();
+        let mut node = Node::new("pg1", Target::Local, [127, 0, 0, 1].into());
+        (node.data_dir, node.socket_dir) = (Some(data.path().into()), Some(data.path().into()));
+        let (version, file) = (data.path().join("PG_VERSION"), data.path().join(".s.PGSQL.5432"));
+        fs::write(&version, "18").unwrap();
+        fs::write(&file, "").unwrap();
+        assert_eq!(socket(&node).as_ref(), Ok(&file));
+        if rustix::process::geteuid().is_root() {
+            std::os::unix::fs::chown(&file, Some(1), None).unwrap();
+        } else {
+            // The data then belongs to root.
+            fs::remove_file(&version).unwrap();
+            std::os::unix::fs::symlink("/", &version).unwrap();
+        }
+        assert!(matches!(socket(&node), Err(OpenError::Own(why)) if why.contains("another user")));
+    }
 
     #[test]
     fn the_server_says_where_its_socket_is() {

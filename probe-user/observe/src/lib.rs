@@ -61,6 +61,7 @@ mod subject;
 mod system;
 #[doc(hidden)]
 pub mod tcp;
+mod tls_error;
 mod watch;
 
 pub use client::{Client, ENDED_FIRST, Operations, limit, milliseconds, unless_stopped, work};
@@ -72,4 +73,5 @@ pub use observers::{ObserveError, Observers, StopSignal};
 pub use stall::timeout;
 pub use subject::{Reporter, Subject, poll};
 pub use system::{Examined, Identity, Observed};
+pub use tls_error::tls_error;
 pub use watch::{InsideObservers, Watcher};

@@ -62,7 +62,8 @@ pub(crate) fn data_dir(postmaster: &Process) -> Option<PathBuf> {
 /// folder such as `/tmp`. Such a socket must get no password.
 pub(crate) fn socket(node: &Node) -> Result<PathBuf, OpenError> {
     let socket = find_socket(node)?;
-    let of_data = node.data_dir.as_ref().and_then(|data| path_on(&node.transport, &data.join("PG_VERSION")).ok());
+    let of_data =
+        node.data_dir.as_ref().and_then(|data| path_on(&node.transport, &data.join("PG_VERSION")).ok());
     if let Some(Ok(data)) = of_data.map(fs::metadata)
         && let Ok(own) = fs::symlink_metadata(&socket)
         && ![0, data.uid()].contains(&own.uid())

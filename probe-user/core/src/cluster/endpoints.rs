@@ -87,6 +87,10 @@ pub struct EtcdEndpoints {
     /// One for each member: a client URL of etcd, such as `https://10.88.0.20:2379`, or `ADDRESS:PORT` with another store.
     #[schemars(inner(regex(pattern = "^https?://|:[0-9]+$")))]
     pub endpoints: Vec<String>,
+    /// The DNS names by which Patroni reaches the members of etcd. With a login, a member's certificate must be for one of them, or for
+    /// the host of its endpoint.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_names: Vec<String>,
     /// The login for etcd. The default is Patroni's own login, which the agent reads from Patroni's configuration on its host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Login>,

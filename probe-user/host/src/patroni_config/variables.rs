@@ -15,17 +15,10 @@ const LOGIN_WITH_TLS: &str = "username password sslmode sslcert sslkey sslpasswo
 const OF_A_STORE: &str = "host hosts port use_proxies protocol srv srv_suffix url proxy cacert cert key namespace labels use_endpoints";
 
 /// The keys whose variable is a flag.
-const FLAGS: [&str; 6] = [
-    "insecure",
-    "use_proxies",
-    "bypass_api_service",
-    "verify",
-    "verify_hostname",
-    "hostname_checks_common_name",
-];
+const FLAGS: [&str; 3] = ["insecure", "use_proxies", "bypass_api_service"];
 
 /// For each section: its path, the beginning of its variables after `PATRONI_`, and its keys.
-const SECTIONS: [(&str, &str, &str); 20] = [
+const SECTIONS: [(&str, &str, &str); 19] = [
     ("", "", "name namespace scope"),
     (
         "restapi.",
@@ -45,7 +38,6 @@ const SECTIONS: [(&str, &str, &str); 20] = [
     ("consul.", "CONSUL_", OF_A_STORE),
     ("etcd.", "ETCD_", OF_A_STORE),
     ("etcd3.", "ETCD3_", OF_A_STORE),
-    ("etcd3.", "ETCD3_", "verify verify_hostname hostname_checks_common_name"),
     ("exhibitor.", "EXHIBITOR_", OF_A_STORE),
     ("kubernetes.", "KUBERNETES_", OF_A_STORE),
     (

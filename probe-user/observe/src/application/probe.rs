@@ -1,7 +1,6 @@
 //! Asks an application once whether it works.
 
 use std::{
-    error::Error,
     io,
     time::{Duration, Instant},
 };
@@ -12,7 +11,7 @@ use super::{
     command::{Running, SUCCESS},
     output::shortened,
 };
-use crate::timeout;
+use crate::{timeout, tls_error};
 use netsplit_host::{JobEnd, JobShell};
 use netsplit_model::{
     application::{ProbeBy, says_read_only},
@@ -150,22 +149,10 @@ async fn read_body(response: &mut Response, kept: &mut Vec<u8>) -> reqwest::Resu
     Ok(())
 }
 
-/// Returns whether the client has refused the server's certificate.
-fn is_unverified(error: &(dyn Error + 'static)) -> bool {
-    if let Some(rustls::Error::InvalidCertificate(_)) = error.downcast_ref() {
-        return true;
-    }
-    // The `source` of an `io::Error` skips the error that it wraps.
-    match error.downcast_ref().and_then(io::Error::get_ref) {
-        Some(inner) => is_unverified(inner),
-        None => error.source().is_some_and(is_unverified),
-    }
-}
-
 fn without_response(error: &reqwest::Error) -> Outcome {
     let cause = chain(error).last().map_or_default(ToString::to_string);
     let words = shortened(cause.split(" (os error").next().unwrap_or_default(), LONGEST_QUOTE);
-    if is_unverified(error) {
+    if let Some(rustls::Error::InvalidCertificate(_)) = tls_error(error) {
         return Outcome::NoAnswer(format!("{words}; {UNVERIFIED}"));
     }
     match chain(error).find_map(|cause| cause.downcast_ref::<io::Error>()?.raw_os_error()) {

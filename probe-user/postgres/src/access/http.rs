@@ -1,7 +1,7 @@
 //! How netsplit reaches Patroni's REST API, etcd and an application by HTTP, and which servers get a password.
 //!
 //! **Invariant: a request that can hold a secret goes only to a server that Patroni's own client would accept.** A request without one is
-//! verified only by an authority that is named, and no name is compared. Patroni's members verify no more when they ask each other.
+//! verified only by an authority that is named, and no name is compared. So clusters with self-signed certificates can be watched.
 
 use std::{fs, path::PathBuf, sync::Arc};
 
@@ -47,7 +47,6 @@ struct Client {
     key_password: Option<String>,
     verifies_authority: bool,
     compares_names: bool,
-    reads_common_name: bool,
     /// The hosts in Patroni's configuration.
     hosts: Vec<String>,
 }
@@ -58,14 +57,11 @@ impl HttpAccess {
         let config = &patroni.config;
         let mut access = Self::default();
         if cluster.patroni.https {
-            let is_insecure = config.flag("ctl.insecure");
             let client = Client {
                 files: rest_certificates(config),
                 key_password: rest_password(config),
-                // With a certificate of its own, `ctl.insecure` lets Patroni skip only the check of the name.
-                verifies_authority: !is_insecure || config.has("ctl.certfile"),
-                compares_names: !is_insecure,
-                reads_common_name: patroni.reads_common_name(),
+                verifies_authority: patroni.verifies_rest_authority(),
+                compares_names: !config.flag("ctl.insecure"),
                 hosts: patroni.published_host("restapi").into_iter().collect(),
             };
             access = Self::by_tls(client, cluster.tls.as_ref(), patroni, troubles);
@@ -83,19 +79,16 @@ impl HttpAccess {
         let configured = urls_in(config, "etcd3");
         let mut access = Self::default();
         if cluster.etcd_urls().iter().any(is_https) {
-            let is_on = |key| !config.has(key) || config.flag(key);
             let file = |name| config.file(&format!("etcd3.{name}"));
             // The inventory has the addresses of the hosts that Patroni names.
             let machines = cluster.nodes.iter().chain(&cluster.etcd.on);
-            let names = machines.flat_map(Node::certified_names);
+            let names = machines.flat_map(Node::certified_names).chain(cluster.etcd.host_names.clone());
             let client = Client {
                 files: TlsPaths { cacert: file("cacert"), cert: file("cert"), key: file("key") },
                 // Patroni has no password for etcd's key, but [tls] may name the key of the REST API.
                 key_password: rest_password(config),
-                verifies_authority: is_on("etcd3.verify"),
-                compares_names: is_on("etcd3.verify") && is_on("etcd3.verify_hostname"),
-                reads_common_name: config.flag("etcd3.hostname_checks_common_name")
-                    || !config.has("etcd3.hostname_checks_common_name") && patroni.reads_common_name(),
+                verifies_authority: true,
+                compares_names: true,
                 hosts: configured.iter().map(|url| host_in(url)).chain(names).collect(),
             };
             access = Self::by_tls(client, cluster.tls.as_ref(), patroni, troubles);
@@ -141,7 +134,7 @@ impl HttpAccess {
             _ => own,
         };
         // A host without Patroni has no urllib3 to follow.
-        let reads_common_name = client.reads_common_name || !patroni.config.has("postgresql");
+        let reads_common_name = !patroni.config.has("postgresql") || patroni.reads_common_name();
         let verifying = verifying.map(|tls| if reads_common_name { tls } else { tls.ignoring_common_name() });
         let hosts = client.compares_names.then_some(client.hosts);
         Self { tls: Some(tls), verifying: Some(verifying), hosts, ..Self::default() }
@@ -212,7 +205,7 @@ pub(crate) fn http(tls: Option<&Tls>) -> ClientBuilder {
 }
 
 /// Returns the settings of the HTTP client that probes an application. Any part of a URL can be a secret, so the client verifies the
-/// server as a browser does. It also trusts `cacert` of `[tls]`.
+/// server's authority and name. It also trusts `cacert` of `[tls]`.
 pub fn probe_client(cluster: &Inventory, probe: Option<&ProbeBy>) -> Result<ClientBuilder, ObserveError> {
     let named = cluster.tls.clone().unwrap_or_default();
     let is_https = matches!(probe, Some(ProbeBy::Url(url)) if HttpEndpoint::parse(url).is_https());

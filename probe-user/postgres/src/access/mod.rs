@@ -10,9 +10,9 @@ mod observer_http;
 mod owner;
 mod passfile;
 mod patroni;
+mod python;
 #[cfg(test)]
 mod tests;
-mod urllib3;
 
 use std::{
     net::SocketAddr,

@@ -6,8 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{Operator, Owner, SYSTEM_AUTHORITIES, connect::variable_of, urllib3};
-use netsplit_host::{ConfigError, PatroniConfig, Process, environment_of, file_of, ids_of, path_on};
+use super::{Operator, Owner, SYSTEM_AUTHORITIES, connect::variable_of, python};
+use netsplit_host::{ConfigError, PatroniConfig, Process, environment_of, ids_of, path_on};
 use netsplit_model::{
     cluster::{Node, Server, Target},
     endpoint::HttpEndpoint,
@@ -81,8 +81,8 @@ impl Patroni {
 
     /// Returns its user, in whose home libpq looks for the files that the settings do not name.
     pub(crate) fn operator(&self) -> Operator {
-        let home = self.path_in_variable("HOME").or_else(|| self.home_of_user());
-        Operator::of_program(self.pid, home, self.system_authorities())
+        let home = self.variable("HOME").map(PathBuf::from).or_else(|| self.home_of_user());
+        Operator::of_program(self.pid, &self.place, home, self.system_authorities())
     }
 
     /// Returns the authorities that Patroni trusts if it names none.
@@ -93,7 +93,18 @@ impl Patroni {
 
     /// Returns whether its HTTP requests accept a host's name in the Common Name of a certificate.
     pub(crate) fn reads_common_name(&self) -> bool {
-        urllib3::reads_common_name(&self.place, self.pid)
+        python::version_of("urllib3", &self.place, self.pid).is_some_and(|version| version.starts_with("1."))
+    }
+
+    /// Returns whether its requests to the REST API verify the authority. With a certificate of its own, `ctl.insecure` lets Patroni skip
+    /// only the check of the name. Before version 3.1, it also takes the server's certificate for its own.
+    pub(crate) fn verifies_rest_authority(&self) -> bool {
+        if !self.config.flag("ctl.insecure") || self.config.has("ctl.certfile") {
+            return true;
+        }
+        let is_old = |version: String| ["1.", "2.", "3.0."].iter().any(|old| version.starts_with(old));
+        self.config.has("restapi.certfile")
+            && python::version_of("patroni", &self.place, self.pid).is_some_and(is_old)
     }
 
     /// Returns the host by which the other members reach a server of this one. `section` is `restapi` or `postgresql`.
@@ -106,9 +117,10 @@ impl Patroni {
         Some(value.to_string_lossy().into_owned())
     }
 
+    /// The path stays valid when Patroni ends, because an application can get it.
     fn path_in_variable(&self, wanted: &str) -> Option<PathBuf> {
-        let path = PathBuf::from(self.variable(wanted)?);
-        Some(self.pid.map_or_else(|| path.clone(), |pid| file_of(pid, &path)))
+        let folder = self.pid.and_then(|pid| fs::read_link(format!("/proc/{pid}/cwd")).ok());
+        path_on(&self.place, &folder.unwrap_or_default().join(self.variable(wanted)?)).ok()
     }
 
     /// A Patroni that does not run will run as the owner of its data.
@@ -119,7 +131,7 @@ impl Patroni {
         };
         let users = fs::read_to_string(path_on(&self.place, Path::new("/etc/passwd")).ok()?).ok()?;
         let entry = users.lines().find(|entry| entry.split(':').nth(2) == Some(&id.to_string()))?;
-        path_on(&self.place, Path::new(entry.split(':').nth(5)?)).ok()
+        entry.split(':').nth(5).map(PathBuf::from)
     }
 }
 

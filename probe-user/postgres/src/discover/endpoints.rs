@@ -41,6 +41,10 @@ pub(super) async fn etcd(
         unknown.push(format!("the members of etcd: {why}"));
         Vec::new()
     });
+    // The endpoints get addresses, and the certificates may have only these names.
+    let urls = members.iter().flat_map(|member| &member.urls).chain(&asked.etcd.endpoints);
+    let with_tls = urls.map(String::as_str).filter(|url| HttpEndpoint::parse(url).is_https());
+    let host_names = super::node::names_in(with_tls).into_iter().collect();
     for member in &mut members {
         member.urls = advertised(own, &member.urls);
     }
@@ -48,7 +52,11 @@ pub(super) async fn etcd(
     // Behind a proxy, Patroni does not connect to the members.
     let keeps_named = is_reachable && (config.flag("etcd3.use_proxies") || config.has("etcd3.proxy"));
     let endpoints = if keeps_named { named } else { completed(named, is_reachable, &members) };
-    EtcdEndpoints { on: apart(&cluster.nodes, &endpoints, &members), ..EtcdEndpoints::at(endpoints) }
+    EtcdEndpoints {
+        on: apart(&cluster.nodes, &endpoints, &members),
+        host_names,
+        ..EtcdEndpoints::at(endpoints)
+    }
 }
 
 /// Returns one address and port for each machine of a store that netsplit does not watch.

@@ -1,6 +1,7 @@
 //! Finds the addresses, the ports and the log of the node on which a Patroni runs.
 
 use std::{
+    collections::BTreeSet,
     fs,
     net::{IpAddr, SocketAddr},
     path::PathBuf,
@@ -44,12 +45,16 @@ pub(super) fn set_rest_address(node: &mut Node, config: &PatroniConfig) {
 
 /// Sets the names among the hosts of these addresses or URLs.
 pub(super) fn set_host_names<'e>(node: &mut Node, endpoints: impl IntoIterator<Item = &'e str>) {
+    node.host_names = names_in(endpoints).into_iter().filter(|name| *name != node.name).collect();
+}
+
+/// Returns the hosts of these addresses or URLs that are DNS names.
+pub(super) fn names_in<'e>(endpoints: impl IntoIterator<Item = &'e str>) -> BTreeSet<String> {
     let hosts = endpoints.into_iter().map(|endpoint| HttpEndpoint::parse_configured(endpoint).host);
-    let is_name =
-        |host: &&str| !host.is_empty() && !host.contains(['[', ':']) && host.parse::<IpAddr>().is_err();
-    let names = hosts.filter(is_name).filter(|name| ![&*node.name, "localhost"].contains(name));
-    node.host_names = names.map(str::to_owned).collect();
-    node.host_names.dedup();
+    let is_name = |host: &&str| {
+        !["", "localhost"].contains(host) && !host.contains(['[', ':']) && host.parse::<IpAddr>().is_err()
+    };
+    hosts.filter(is_name).map(str::to_owned).collect()
 }
 
 /// Returns where Patroni writes its log. Without `log.dir`, that is its stderr, which leads to a file, to systemd or out of a container.

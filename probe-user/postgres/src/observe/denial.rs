@@ -1,6 +1,8 @@
 //! Why a server that runs does not let netsplit in.
 
-use std::{error::Error, io};
+use std::error::Error;
+
+use netsplit_observe::tls_error;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Denial {
@@ -14,14 +16,10 @@ pub(crate) enum Denial {
 impl Denial {
     /// Looks for an error of TLS among the causes.
     pub(crate) fn of(error: &(dyn Error + 'static)) -> Option<Self> {
-        match error.downcast_ref() {
-            Some(rustls::Error::AlertReceived(_)) => Some(Self::OwnCertificate),
-            Some(rustls::Error::InvalidCertificate(_)) => Some(Self::ServersCertificate),
-            // The `source` of an `io::Error` skips the error that it wraps.
-            _ => match error.downcast_ref().and_then(io::Error::get_ref) {
-                Some(inner) => Self::of(inner),
-                None => Self::of(error.source()?),
-            },
+        match tls_error(error)? {
+            rustls::Error::AlertReceived(_) => Some(Self::OwnCertificate),
+            rustls::Error::InvalidCertificate(_) => Some(Self::ServersCertificate),
+            _ => None,
         }
     }
 }

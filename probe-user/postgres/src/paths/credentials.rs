@@ -136,12 +136,11 @@ impl<'m> Programs<'m> {
     }
 }
 
-/// With a certificate of its own, `ctl.insecure` lets Patroni skip only the check of the name.
 fn for_other_patroni(patroni: &Patroni) -> TlsFiles {
     let config = &patroni.config;
     let is_insecure = config.flag("ctl.insecure");
     let mut files = rest_certificates(config);
-    if is_insecure && !config.has("ctl.certfile") {
+    if !patroni.verifies_rest_authority() {
         files.cacert = None;
     } else if files.cacert.is_none() {
         files.cacert = patroni.system_authorities();
@@ -161,8 +160,9 @@ fn name_check_of(patroni: &Patroni) -> NameCheck {
 pub(super) fn for_store(config: &PatroniConfig) -> TlsFiles {
     let Some((section, kind)) = store_of(config) else { return TlsFiles::default() };
     let key = |name: &str| format!("{section}.{name}");
-    let is_unverified =
-        kind == Store::Kubernetes || config.has(&key("verify")) && !config.flag(&key("verify"));
+    // etcd has no `verify`.
+    let is_off = !kind.is_etcd() && config.has(&key("verify")) && !config.flag(&key("verify"));
+    let is_unverified = kind == Store::Kubernetes || is_off;
     let cacert = if is_unverified { None } else { config.file(&key("cacert")) };
     let files = TlsPaths { cacert, cert: config.file(&key("cert")), key: config.file(&key("key")) };
     TlsFiles { files, key_password: config.text(&key("key_password")), ..TlsFiles::default() }

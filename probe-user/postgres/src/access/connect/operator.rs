@@ -11,7 +11,8 @@ use std::{
 
 use super::SYSTEM_AUTHORITIES;
 use crate::discover::setup::is_unreadable;
-use netsplit_host::{Program, environment_of, parent_of};
+use netsplit_host::{Program, environment_of, parent_of, path_on};
+use netsplit_model::cluster::Target;
 
 /// How long the host may take to look a user up.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -22,7 +23,9 @@ const AUTHORITIES: &str = "SSL_CERT_FILE";
 /// The user who has started netsplit, as before `sudo`, or the user of a program whose login netsplit tries.
 pub(crate) struct Operator {
     variables: Vec<(OsString, OsString)>,
+    /// The home, as the processes of `place` see it.
     home: OnceLock<Option<PathBuf>>,
+    place: Target,
     /// The process that has to read the files, unless that is netsplit.
     reader: Option<u32>,
 }
@@ -38,15 +41,20 @@ impl Operator {
             let is_of_libpq =
                 |name: &OsStr| name.as_encoded_bytes().starts_with(b"PG") || name == AUTHORITIES;
             let variables = variables.filter(|(name, _)| is_of_libpq(name)).collect();
-            Operator { variables, home: OnceLock::new(), reader: None }
+            Operator { variables, home: OnceLock::new(), place: Target::Local, reader: None }
         });
         &OPERATOR
     }
 
     /// `authorities` is the file of those that the program's system trusts.
-    pub(crate) fn of_program(pid: Option<u32>, home: Option<PathBuf>, authorities: Option<PathBuf>) -> Self {
+    pub(crate) fn of_program(
+        pid: Option<u32>,
+        place: &Target,
+        home: Option<PathBuf>,
+        authorities: Option<PathBuf>,
+    ) -> Self {
         let variables = authorities.into_iter().map(|file| (AUTHORITIES.into(), file.into())).collect();
-        Self { variables, home: home.into(), reader: pid }
+        Self { variables, home: home.into(), place: place.clone(), reader: pid }
     }
 
     pub(in crate::access) fn system_authorities(&self) -> Option<PathBuf> {
@@ -69,13 +77,14 @@ impl Operator {
 
     /// Returns the path of a file in the home folder.
     pub(in crate::access) fn in_home(&self, file: &str) -> Option<PathBuf> {
-        Some(self.home.get_or_init(|| home_before_sudo().or_else(env::home_dir)).as_ref()?.join(file))
+        let home = self.home.get_or_init(|| home_before_sudo().or_else(env::home_dir)).as_ref()?;
+        path_on(&self.place, &home.join(file)).ok()
     }
 
     #[cfg(test)]
     pub(in crate::access) fn sample(home: &Path, variables: &[(&str, &str)]) -> Self {
         let variables = variables.iter().map(|(name, value)| (name.into(), value.into())).collect();
-        Self { variables, home: Some(home.to_owned()).into(), reader: None }
+        Self { variables, home: Some(home.to_owned()).into(), place: Target::Local, reader: None }
     }
 }
 

@@ -173,9 +173,12 @@ impl OwnLogin {
             self.check_files(&read)?;
         }
         for (name, value) in self.conditions.iter() {
+            // A client that asks for TLS first loses no protection, and its route may require TLS.
+            if name == "sslmode" && own.ssl.mode < Some(SslMode::Require) {
+                continue;
+            }
             let is_stricter = match name {
-                // With a weaker mode, the owner's client also sends the password without TLS.
-                "sslmode" => own.ssl.mode >= Some(SslMode::Require) && own.ssl.mode > read.ssl.mode,
+                "sslmode" => own.ssl.mode > read.ssl.mode,
                 "channel_binding" => own.channel_binding == ChannelBinding::Require,
                 "ssl_min_protocol_version" => own.ssl.oldest > read.ssl.oldest,
                 "require_auth" => false,

@@ -32,6 +32,7 @@ fn a_borrowed_password_brings_its_conditions_and_the_stricter_one_counts() {
         (verified, "password=own sslmode=disable", "own disable"),
         (verified, "user=app password=own sslmode=disable", "own disable"),
         ("sslmode: require, sslrootcert: 'SAMPLES/root.crt'", "", "x verify-ca root.crt"),
+        ("sslmode: disable", "", "x"),
         ("sslmode: prefer", "sslmode=disable", "x disable"),
         ("channel_binding: require", "channel_binding=disable", "x require"),
         ("require_auth: '!password'", "require_auth=password,md5", "x md5"),

@@ -84,10 +84,9 @@ async fn etcd_gets_a_password_only_if_patroni_would_send_it() {
         ("a:b@", "node1", "", "", false),
         ("", "node1", login, "", false),
         ("", "node1", login, "insecure = true", true),
-        ("", "node1", &format!("{login}, verify: false"), "", true),
+        ("", "node1", &format!("{login}, verify: false"), "", false),
         ("", "node1", trusted, "", true),
         ("", "node2", trusted, "", false),
-        ("", "node2", &format!("{trusted}, verify_hostname: false"), "", true),
     ] {
         let (address, requests) = https_server(OK);
         let cluster = Inventory {
@@ -103,6 +102,21 @@ async fn etcd_gets_a_password_only_if_patroni_would_send_it() {
             usize::from(is_reached),
             "{host}: {etcd3}; {tls}: {answer:?}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_host_without_patroni_knows_the_names_of_etcd_from_the_inventory() {
+    for (name, is_reached) in [("node1", true), ("node2", false)] {
+        let (address, requests) = https_server(OK);
+        let mut cluster = cluster("db1", address, "cacert = 'SAMPLES/root.crt'");
+        let etcd = format!(
+            "endpoints = ['https://{address}']\nhost_names = ['{name}']\nlogin = {{ user = 'a', password = 'b' }}"
+        );
+        cluster.etcd = toml::from_str(&etcd).unwrap();
+        let http = beside(&cluster, "", &[]).etcd_client().unwrap();
+        let answer = http.send(http.request(Method::GET, &cluster.etcd.endpoints[0])).await;
+        assert_eq!(requests.try_iter().count(), usize::from(is_reached), "{name}: {answer:?}");
     }
 }
 

@@ -79,7 +79,7 @@ fn fix(denial: Option<Denial>, otherwise: &str) -> &str {
         Denial::OwnCertificate => "the server refuses the certificate of the host that asks: correct it or [tls], or name another [observer]",
         Denial::ServersCertificate => {
             "correct the server's certificate, or the CA file of the host that asks: `cacert` in [tls], or else the one in \
-             Patroni's configuration. If etcd has a login, its certificate must be for a host that Patroni or the endpoint names. \
+             Patroni's configuration. If etcd has a login, its certificate must be for its endpoint or a name in `host_names` of [etcd]. \
              `insecure = true` in [tls] accepts every certificate"
         }
         Denial::NoLogin => "etcd asks for a login: add login = { user = \"…\", password = \"…\" } to [etcd], or leave out that table",

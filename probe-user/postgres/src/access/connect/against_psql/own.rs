@@ -90,13 +90,12 @@ impl<'c> OwnCase<'c> {
             3 => case.set("sslcrl", "/none.crl"),
             _ => {}
         }
-        if random.u8(..4) == 0 {
+        if random.u8(..4) == 0 && mode != "disable" {
             let key = pick(random, &[case.user, case.user, case.user, "other"]);
             case.give("sslcert", &servers.file(&format!("{}.crt", case.user)), "postgresql.crt", random);
             case.give("sslkey", &servers.file(&format!("{key}.key")), "postgresql.key", random);
         }
-        // With `allow`, the reference lists a difference.
-        if random.u8(..4) == 0 && mode != "allow" {
+        if random.u8(..4) == 0 {
             case.set("channel_binding", pick(random, &["disable", "require", "require"]));
         }
         if version >= 16 && random.u8(..4) == 0 {
@@ -159,13 +158,26 @@ impl<'c> OwnCase<'c> {
     }
 
     /// Returns the attempt that has come furthest, with any of these hosts.
-    fn psql(&self, hosts: &[&str]) -> Seen {
+    fn psql(&self, hosts: &[&str], settings: &BTreeMap<&'static str, String>) -> Seen {
         let attempts = hosts.iter().map(|host| {
             let mut psql = Command::new(self.servers.programs.join("psql"));
             psql.env_clear().envs(self.variables());
-            run_psql(self.servers, psql, &self.text(host, self.settings.clone()))
+            run_psql(self.servers, psql, &self.text(host, settings.clone()))
         });
         attempts.max_by_key(|(who, logins)| (who.is_ok(), logins.passwords)).unwrap()
+    }
+
+    /// A client does not take a mode that begins without TLS. With `disable`, Patroni has no authority.
+    fn settings_of_client(&self) -> BTreeMap<&'static str, String> {
+        let mut settings = self.settings.clone();
+        let mode = settings.get("sslmode").cloned().unwrap_or_default();
+        if mode == "disable" {
+            settings.insert("sslrootcert", "/none.crt".to_owned());
+        }
+        if ["disable", "allow"].contains(&&*mode) {
+            settings.insert("sslmode", "prefer".to_owned());
+        }
+        settings
     }
 
     fn netsplit(&self, to: Result<Destination, String>) -> Seen {
@@ -181,17 +193,20 @@ impl<'c> OwnCase<'c> {
 
     pub(super) fn check(&self, counts: &mut OwnCounts) -> Result<(), String> {
         let (access, node) = (self.access(), &self.node);
-        let of_psql = self.psql(&[&node.address.to_string(), &node.name]);
+        let address = node.address.to_string();
+        let hosts = [address.as_str(), &node.name];
+        let of_psql = self.psql(&hosts, &self.settings);
+        let of_client = self.psql(&hosts, &self.settings_of_client());
         let default_client = || access.client(&self.cluster().written_to()).map(|(to, _)| to);
         let at_node = |to: Destination| Destination::of_node(to.login_elsewhere(), node);
         // netsplit does not go on without TLS if it cannot use the files.
         let is_refused = access.own.refusal.is_some();
-        for (what, to) in [
-            ("an observer", Ok(Destination::of_node(access.of_observer(), node))),
-            ("the default client", default_client()),
-            ("the check of its rows", default_client().map(at_node)),
+        for (what, expected, to) in [
+            ("an observer", &of_psql, Ok(Destination::of_node(access.of_observer(), node))),
+            ("the default client", &of_client, default_client()),
+            ("the check of its rows", &of_client, default_client().map(at_node)),
         ] {
-            self.compare(what, &of_psql, &self.netsplit(to), is_refused)?;
+            self.compare(what, expected, &self.netsplit(to), is_refused)?;
         }
 
         let is_strict = self.settings.get("sslmode").is_some_and(|mode| mode == "verify-full");
@@ -203,7 +218,7 @@ impl<'c> OwnCase<'c> {
             let operator = Operator::sample(self.home.path(), &[]);
             let text = self.text(self.host_of_string, self.settings.clone());
             let to = client(&text, &access.own, &operator).map(|(to, _)| at_node(to));
-            let of_psql = self.psql(&[self.host_of_string, &node.name]);
+            let of_psql = self.psql(&[self.host_of_string, &node.name], &self.settings);
             self.compare("the check of an application's rows", &of_psql, &self.netsplit(to), false)?;
         }
 

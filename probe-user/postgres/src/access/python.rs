@@ -1,4 +1,4 @@
-//! Finds the version of urllib3, which makes Patroni's requests. Version 2 ignores the Common Name of a certificate.
+//! Finds the versions of the Python packages that make Patroni's requests.
 
 use std::{
     fs,
@@ -8,22 +8,21 @@ use std::{
 use netsplit_host::{arguments, path_on};
 use netsplit_model::cluster::Target;
 
-/// Returns whether Patroni is seen to have version 1. `patroni` is its process, which names the Python of a virtual environment.
-pub(super) fn reads_common_name(place: &Target, patroni: Option<u32>) -> bool {
+/// Returns a text that begins with the version of a package. `patroni` is its process, which names the Python of a virtual environment.
+pub(super) fn version_of(package: &str, place: &Target, patroni: Option<u32>) -> Option<String> {
     let python = patroni.and_then(|pid| arguments(pid).into_iter().next()).map(PathBuf::from);
     let own = python.as_deref().and_then(|python| python.ancestors().nth(2));
     let own = own.filter(|prefix| prefix.is_absolute() && *prefix != Path::new("/usr"));
     let mut prefixes = own.into_iter().chain(["/usr/local", "/usr"].map(Path::new));
-    let version = prefixes.find_map(|prefix| version_below(&path_on(place, prefix).ok()?));
-    version.is_some_and(|version| version.starts_with("1."))
+    prefixes.find_map(|prefix| version_below(package, &path_on(place, prefix).ok()?))
 }
 
-fn version_below(prefix: &Path) -> Option<String> {
+fn version_below(package: &str, prefix: &Path) -> Option<String> {
     let libraries = prefix.join("lib");
     for python in rests_of_names(&libraries, "python3") {
         for packages in ["site-packages", "dist-packages"] {
             let folder = libraries.join(format!("python3{python}")).join(packages);
-            if let Some(version) = rests_of_names(&folder, "urllib3-").pop() {
+            if let Some(version) = rests_of_names(&folder, &format!("{package}-")).pop() {
                 return Some(version);
             }
         }
@@ -48,6 +47,6 @@ fn the_version_is_in_the_name_of_a_folder() {
     ] {
         let prefix = tempfile::tempdir().unwrap();
         fs::create_dir_all(prefix.path().join(folder)).unwrap();
-        assert_eq!(version_below(prefix.path()).as_deref(), version);
+        assert_eq!(version_below("urllib3", prefix.path()).as_deref(), version);
     }
 }

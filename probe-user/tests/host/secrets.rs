@@ -81,7 +81,8 @@ fn doctor_and_watch_print_no_secret() {
 #[test]
 fn no_error_about_a_file_or_an_argument_has_a_secret() {
     let project = project();
-    let node = "[[node]]\nname = 'a'\ntransport = 'local'\naddress = '10.0.0.1'\n";
+    let node = "scope = 'x'\ntimings = { ttl = 30, loop_wait = 10, retry_timeout = 10 }\n\
+        [[node]]\nname = 'a'\ntransport = 'local'\naddress = '10.0.0.1'\n";
     let of_inventory = [
         "[postgres]\npassword = 'swordfish'\nusr = 'shop'",
         "[postgres]\npasword = 'swordfish'",
@@ -178,7 +179,7 @@ mod privileged {
             };
             assert_eq!(
                 with("unknown-pin"),
-                ["app-app.toml", "events.jsonl", "scenario.toml"].map(String::from).into()
+                ["app-application.toml", "events.jsonl", "scenario.toml"].map(String::from).into()
             );
             assert_eq!(
                 with("erika").is_empty() && !text.contains("erika"),

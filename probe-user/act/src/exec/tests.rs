@@ -148,7 +148,7 @@ fn a_failure_that_nobody_heard_is_reported_later_without_secrets_and_without_a_s
     host.wait_for_locks();
     let left = left_in(&host.notes(), true, &Unused).failed.remove(0);
     assert!(left.what.starts_with("the `undo` of a step failed: *** (exit code 1)"), "{left}");
-    assert_eq!(left.command, "printf x >>log; echo ***; false");
+    assert_eq!(left.command, "printf …");
     assert_eq!(host.log(), "x");
     assert!(!host.notes().exists());
 }

@@ -59,7 +59,7 @@ fn every_problem_is_reported_with_its_place_and_a_fix() {
     2: `tries` is out of range (write a number from 1 to 9)
     3: `ratio` must be a number (write digits, with a point for a fraction, as in 0.5)
     4: `loud` must be true or false (write true or false)
-    5: `mood` cannot be `sat` (did you mean `sad`?)
+    5: `mood` cannot be `***` (did you mean `sad`?)
     6: the file has no field `nmae` (did you mean `name`?)
     7: the file has no field `other` (the file has `name`, `wait`, `tries`, `ratio`, `loud` and `mood`)
     "#);

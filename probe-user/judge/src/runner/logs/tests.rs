@@ -2,7 +2,7 @@ use super::*;
 use netsplit_model::events::{AppExit, EventKind};
 
 const SCENARIO: &str = "title = 't'\nstep.wait = '1s'\n\
-    [[expect]]\nthat = 'command'\nnode = 'pg1'\ncommand = 'show'\nprints = 'in sync'\n\
+    [[expect]]\nthat = 'command'\nnode = 'pg1'\ncommand = 'show'\nprints = 'in sync'\nwithin = '1s'\n\
     [[expect]]\nthat = 'log'\nlacks = 'fenced'";
 
 /// Returns what a record keeps of an event of each kind that can have a row.

@@ -27,7 +27,7 @@ enum Open {
 struct Scanner<'t> {
     text: &'t str,
     at: usize,
-    /// The key whose value comes next.
+    /// The key whose value comes next. It is empty if it is not certain.
     key: Option<String>,
     open: Vec<Open>,
     is_below_variables: bool,
@@ -169,12 +169,14 @@ impl<'t> Scanner<'t> {
             let meant = DeValue::parse(&self.text[begin..self.at]).ok();
             let meant = meant.as_ref().and_then(|value| value.get_ref().as_str()).unwrap_or(content);
             self.hidden.push(Hidden { place: start..end, value: Some(meant.to_owned()) });
+            // After a missing quote, the next value follows without its key.
+            self.key = Some(String::new());
         } else if is_closed {
             self.end_value();
         }
     }
 
-    /// Reads a value without quotes. Its end is not certain, so the rest of the line is hidden with it.
+    /// Reads a value without quotes. Only the end of a number is certain, so any other value hides the rest of its line.
     fn take_bare(&mut self) {
         let rest = &self.text[self.at..];
         let word = &rest[..rest.find(|c: char| c.is_whitespace() || ",]}".contains(c)).unwrap_or(rest.len())];
@@ -183,11 +185,15 @@ impl<'t> Scanner<'t> {
             self.at += word.len();
             return;
         }
-        let end = self.end_of_line();
+        let is_a_number = word.bytes().all(|byte| byte.is_ascii_digit());
+        let end = if is_a_number { self.at + word.len() } else { self.end_of_line() };
         self.hidden.push(Hidden { place: self.at..end, value: Some(self.text[self.at..end].to_owned()) });
         self.at = end;
         // The hidden part may have closed an inline table.
-        if self.open.last() != Some(&Open::List) && self.text[line_of(self.text, end)].contains('}') {
+        if !is_a_number
+            && self.open.last() != Some(&Open::List)
+            && self.text[line_of(self.text, end)].contains('}')
+        {
             self.open.pop();
         }
     }

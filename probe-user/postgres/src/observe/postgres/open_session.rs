@@ -12,7 +12,7 @@ use std::{io, net::SocketAddr, time::Duration};
 use tokio::{sync::watch, time::sleep};
 use tokio_postgres::Client;
 
-use super::refused_logins::unless_refused;
+use super::refused_logins::{Place, unless_refused};
 use crate::{
     access::{Access, ConnectError, Connected, PostgresLogin, connect},
     observe::reach::port_state,
@@ -68,7 +68,7 @@ impl KeptSession {
         loop {
             let address = socket_address_now(self.address);
             let attempt = connect(&self.login, address.into());
-            match timeout(OPENING, unless_refused(address.to_string(), &self.login, attempt)).await {
+            match timeout(OPENING, unless_refused(Place::Network(address), &self.login, attempt)).await {
                 Err(_) => self.state.saw(OpenSession::Ended(PortState::TimesOut)),
                 Ok(Err(error)) => self.ended(&error),
                 Ok(Ok(Connected { client, connection, .. })) => {

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    net::SocketAddr,
     sync::{Mutex, OnceLock},
 };
 
@@ -17,9 +18,9 @@ pub fn remember_refused_logins() {
     OF_THIS_COMMAND.get_or_init(Logins::default);
 }
 
-/// Logs in by `attempt`, unless this server has refused the same login before. `server` is an address, or the path of a socket.
+/// Logs in by `attempt`, unless this server has refused the same login before.
 pub(super) async fn unless_refused(
-    server: String,
+    server: Place,
     login: &PostgresLogin,
     attempt: impl Future<Output = Result<Connected, ConnectError>>,
 ) -> Result<Connected, ConnectError> {
@@ -29,12 +30,20 @@ pub(super) async fn unless_refused(
     }
 }
 
+/// Where a server listens.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Place {
+    Network(SocketAddr),
+    /// A server seldom asks for the password there, so a login there does not show that it is right.
+    Socket(String),
+}
+
 #[derive(Default)]
 struct Logins(Mutex<BTreeMap<Login, Answer>>);
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Login {
-    server: String,
+    server: Place,
     user: Option<String>,
     database: Option<String>,
     password: Option<Fingerprint>,
@@ -50,7 +59,7 @@ enum Answer {
 impl Logins {
     async fn log_in(
         &self,
-        server: String,
+        server: Place,
         tried: &PostgresLogin,
         attempt: impl Future<Output = Result<Connected, ConnectError>>,
     ) -> Result<Connected, ConnectError> {
@@ -68,11 +77,23 @@ impl Logins {
             Ok(_) => drop(lock(&self.0).insert(login, Answer::Accepted)),
             Err(error) => {
                 if let Some(words) = refusal_of_password(error).filter(|_| login.password.is_some()) {
-                    lock(&self.0).entry(login).or_insert_with(|| Answer::Refused(words.to_owned()));
+                    self.note_refusal(login, words);
                 }
             }
         }
         connected
+    }
+
+    /// Notes nothing if the password is known to be right. A fault can make one server refuse it, such as a cut of LDAP.
+    fn note_refusal(&self, login: Login, words: &str) {
+        let mut all = lock(&self.0);
+        let is_right = all.iter().any(|(other, answer)| {
+            matches!((answer, &other.server), (Answer::Accepted, Place::Network(_)))
+                && (&other.user, &other.password) == (&login.user, &login.password)
+        });
+        if !is_right {
+            all.entry(login).or_insert_with(|| Answer::Refused(words.to_owned()));
+        }
     }
 }
 
@@ -100,28 +121,26 @@ mod tests {
     const POOLER_WITHOUT_SERVER: &[u8] = b"E\0\0\0\x17SFATAL\0C08P01\0Mno\0\0";
 
     /// Returns whether netsplit has contacted the server, which gives this answer.
-    async fn is_tried(logins: &Logins, server: &str, password: &str, answer: &'static [u8]) -> bool {
+    async fn is_tried(logins: &Logins, server: Place, password: &str, answer: &'static [u8]) -> bool {
         let login = PostgresLogin::plain("app", "shop").with_password(password);
         let fake = fakes::says(answer);
         let attempt = connect(&login, fake.address.into());
-        !matches!(
-            logins.log_in(server.to_owned(), &login, attempt).await,
-            Err(ConnectError::RefusedBefore(_))
-        )
+        !matches!(logins.log_in(server, &login, attempt).await, Err(ConnectError::RefusedBefore(_)))
     }
 
     #[tokio::test]
-    async fn only_a_password_that_a_server_has_never_accepted_is_not_repeated() {
+    async fn only_a_password_that_no_server_has_accepted_is_not_repeated() {
         let logins = Logins::default();
+        let db = |last| Place::Network(([192, 0, 2, last], 5432).into());
         for (step, (server, password, answer, expected)) in [
-            ("db1", "old", STARTING_UP, true),
-            ("db1", "old", POOLER_WITHOUT_SERVER, true),
-            ("db1", "old", WRONG_PASSWORD, true),
-            ("db1", "old", WRONG_PASSWORD, false),
-            ("db1", "new", LOGGED_IN, true),
-            ("db2", "old", LOGGED_IN, true),
-            ("db2", "old", WRONG_PASSWORD, true),
-            ("db2", "old", LOGGED_IN, true),
+            (Place::Socket("/run/db1".to_owned()), "wrong", LOGGED_IN, true),
+            (db(1), "wrong", STARTING_UP, true),
+            (db(1), "wrong", POOLER_WITHOUT_SERVER, true),
+            (db(1), "wrong", WRONG_PASSWORD, true),
+            (db(1), "wrong", WRONG_PASSWORD, false),
+            (db(1), "right", LOGGED_IN, true),
+            (db(2), "right", WRONG_PASSWORD, true),
+            (db(2), "right", LOGGED_IN, true),
         ]
         .into_iter()
         .enumerate()

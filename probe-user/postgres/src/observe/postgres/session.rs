@@ -10,7 +10,11 @@ use tokio_postgres::{
     error::{Severity, SqlState},
 };
 
-use super::{cancelled_waits::CancelledWaits, own_errors::is_own, refused_logins::unless_refused};
+use super::{
+    cancelled_waits::CancelledWaits,
+    own_errors::is_own,
+    refused_logins::{Place, unless_refused},
+};
 use crate::access::{
     ConnectError, Connected, Destination, Owner, PostgresLogin, Reconnect, ReportedRole, Server, Stream,
     connect, connect_to_socket,
@@ -149,8 +153,11 @@ impl PostgresSession {
         limit: Duration,
     ) -> Result<Self, OpenError> {
         let login = login.clone().at_socket_of_node();
-        let attempt =
-            unless_refused(socket.display().to_string(), &login, connect(&login, as_its_owner(socket)));
+        let attempt = unless_refused(
+            Place::Socket(socket.display().to_string()),
+            &login,
+            connect(&login, as_its_owner(socket)),
+        );
         let connected = timeout(limit, attempt).await;
         match connected.map_err(|_| OpenError::late())? {
             Ok(connected) => Ok(Self::new(connected)),

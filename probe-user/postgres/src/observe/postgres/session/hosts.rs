@@ -4,7 +4,7 @@ use std::{io, time::Duration};
 
 use tokio_postgres::error::SqlState;
 
-use super::{OpenError, PostgresSession, StatementError, unless_refused};
+use super::{OpenError, Place, PostgresSession, StatementError, unless_refused};
 use crate::access::{CONNECT, ConnectError, Destination, PostgresLogin, Server, connect};
 use netsplit_model::libpq::{Host, SessionKind};
 use netsplit_observe::timeout;
@@ -83,9 +83,9 @@ impl PostgresSession {
 
     async fn open_one(login: &PostgresLogin, server: Server, wanted: SessionKind) -> Result<Self, Miss> {
         let place = match &server {
-            Server::Tcp { address, .. } => address.to_string(),
-            Server::Unix(path) => path.clone(),
-            Server::Opened { name, .. } => name.clone().unwrap_or_default(),
+            Server::Tcp { address, .. } => Place::Network(*address),
+            Server::Unix(path) => Place::Socket(path.clone()),
+            Server::Opened { name, .. } => Place::Socket(name.clone().unwrap_or_default()),
         };
         let session = Self::new(unless_refused(place, login, connect(login, server)).await?);
         let why = match session.why_not(wanted).await {

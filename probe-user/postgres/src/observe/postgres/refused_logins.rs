@@ -18,7 +18,7 @@ pub fn remember_refused_logins() {
     OF_THIS_COMMAND.get_or_init(Logins::default);
 }
 
-/// Logs in by `attempt`, unless this server has refused the same login before.
+/// Logs in by `attempt`, unless its password has been refused before.
 pub(super) async fn unless_refused(
     server: Place,
     login: &PostgresLogin,
@@ -53,7 +53,11 @@ struct Login {
 enum Answer {
     /// The password was right. A later refusal can be an effect of the test, and a run must see it end.
     Accepted,
-    Refused(String),
+    Refused {
+        words: String,
+        /// Whether PostgreSQL itself has refused it over the network. All nodes have the same roles, but a pooler has users of its own.
+        is_for_all_nodes: bool,
+    },
 }
 
 impl Logins {
@@ -69,31 +73,48 @@ impl Logins {
             database: tried.database().map(str::to_owned),
             password: tried.has_password().then(|| tried.password_fingerprint()),
         };
-        if let Some(Answer::Refused(words)) = lock(&self.0).get(&login) {
-            return Err(ConnectError::RefusedBefore(words.clone()));
+        if let Some(words) = self.earlier_refusal(&login) {
+            return Err(ConnectError::RefusedBefore(words));
         }
         let connected = attempt.await;
         match &connected {
             Ok(_) => drop(lock(&self.0).insert(login, Answer::Accepted)),
             Err(error) => {
                 if let Some(words) = refusal_of_password(error).filter(|_| login.password.is_some()) {
-                    self.note_refusal(login, words);
+                    let is_by_postgres = error.as_db_error().is_some_and(|said| said.routine().is_some());
+                    let is_for_all_nodes = is_by_postgres && login.is_over_network();
+                    let refused = Answer::Refused { words: words.to_owned(), is_for_all_nodes };
+                    lock(&self.0).entry(login).or_insert(refused);
                 }
             }
         }
         connected
     }
 
-    /// Notes nothing if the password is known to be right. A fault can make one server refuse it, such as a cut of LDAP.
-    fn note_refusal(&self, login: Login, words: &str) {
-        let mut all = lock(&self.0);
-        let is_right = all.iter().any(|(other, answer)| {
-            matches!((answer, &other.server), (Answer::Accepted, Place::Network(_)))
-                && (&other.user, &other.password) == (&login.user, &login.password)
-        });
-        if !is_right {
-            all.entry(login).or_insert_with(|| Answer::Refused(words.to_owned()));
+    /// Returns `None` if the password is known to be right. A fault can make a server refuse it, such as a cut of LDAP.
+    fn earlier_refusal(&self, login: &Login) -> Option<String> {
+        let mut refusal = None;
+        for (earlier, answer) in &*lock(&self.0) {
+            if (&earlier.user, &earlier.password) != (&login.user, &login.password) {
+                continue;
+            }
+            match answer {
+                Answer::Accepted if earlier.is_over_network() => return None,
+                Answer::Refused { words, is_for_all_nodes }
+                    if earlier == login || (*is_for_all_nodes && login.is_over_network()) =>
+                {
+                    refusal = Some(words.clone());
+                }
+                Answer::Accepted | Answer::Refused { .. } => {}
+            }
         }
+        refusal
+    }
+}
+
+impl Login {
+    fn is_over_network(&self) -> bool {
+        matches!(self.server, Place::Network(_))
     }
 }
 
@@ -118,6 +139,7 @@ mod tests {
     };
 
     const WRONG_PASSWORD: &[u8] = b"E\0\0\0\x17SFATAL\0C28P01\0Mno\0\0";
+    const BY_POSTGRES: &[u8] = b"E\0\0\0\x24SFATAL\0C28P01\0Mno\0Rauth_failed\0\0";
     const POOLER_WITHOUT_SERVER: &[u8] = b"E\0\0\0\x17SFATAL\0C08P01\0Mno\0\0";
 
     /// Returns whether netsplit has contacted the server, which gives this answer.
@@ -138,8 +160,10 @@ mod tests {
             (db(1), "wrong", POOLER_WITHOUT_SERVER, true),
             (db(1), "wrong", WRONG_PASSWORD, true),
             (db(1), "wrong", WRONG_PASSWORD, false),
+            (db(2), "wrong", BY_POSTGRES, true),
+            (db(3), "wrong", BY_POSTGRES, false),
             (db(1), "right", LOGGED_IN, true),
-            (db(2), "right", WRONG_PASSWORD, true),
+            (db(2), "right", BY_POSTGRES, true),
             (db(2), "right", LOGGED_IN, true),
         ]
         .into_iter()

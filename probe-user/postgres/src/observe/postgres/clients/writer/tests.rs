@@ -210,7 +210,7 @@ async fn a_table_that_is_made_again_is_granted_to_the_roles_of_the_run() {
     let mut bench = Bench::new(move |request, _| {
         if let Request::Sql(_, sql) = request {
             for grant in sql.split("; ").filter(|statement| statement.starts_with("GRANT")) {
-                send.send(grant.to_owned()).unwrap();
+                send.send(grant.trim_end_matches('\0').to_owned()).unwrap();
             }
         }
         if is(request, "rolname IN ('Shop', 'o''neil')") {

@@ -356,7 +356,7 @@ mod tests {
             ("split_brain = 'any'", [None, Some(0.0), None]),
         ] {
             let refused = accept(more).unwrap_err();
-            assert!(refused.contains("without a reason") && refused.contains("because = "), "{refused}");
+            assert!(refused.contains("allows lost writes") && refused.contains("because = "), "{refused}");
             let read = accept(&format!("{more}\nbecause = 'so it is'")).unwrap();
             assert_eq!(limits(&read), limits_then, "{more}");
         }

@@ -191,7 +191,7 @@ fn a_logical_slot_that_a_new_primary_lacks_is_harm() {
     assert_eq!(accepted.figures.lost_slots.map(|figure| figure.accepted), Some(Accepted::Yes));
     let RunResult { figures, verdict, .. } = judged(made_again, "");
     let judgement = figures.lost_slots.as_ref().map(|figure| (figure.value, figure.accepted));
-    assert_eq!((judgement, verdict), (Some((Some(1.0), Accepted::No)), RunVerdict::Fail));
+    assert_eq!((judgement, verdict), (Some((Some(1.0), Accepted::No)), RunVerdict::NotAcceptable));
     let lost = Warning::LostSlots { slots: vec!["feed".to_owned()], primary: "pg2".to_owned() };
     assert!(figures.warnings.contains(&lost) && harms(&figures).contains(&"a lost logical slot"));
 }

@@ -76,7 +76,7 @@ fn client_of(
     let written = parameters(settings).map_err(|why| unusable(&why))?;
     let hosts = written.hosts();
     let same_user = own.filter(|own| own.is_user_of(&written));
-    let mut lender = same_user.filter(|own| own.login.has_password() && written.password.is_none());
+    let mut lender = same_user.filter(|own| own.has_password() && written.password.is_none());
     // netsplit's own password comes before the usual password file, but not before one that the string names.
     let found = if written.password.is_some() || lender.is_some() && written.passfile.is_none() {
         Ok(Vec::new())

@@ -29,6 +29,8 @@ pub(in crate::access) struct OwnLogin {
     pub(in crate::access) login: PostgresLogin,
     /// Why the login cannot be used over the network, with a fix.
     pub(in crate::access) refusal: Option<String>,
+    /// Whether Patroni has a password that `login` lacks, because its conditions cannot be read.
+    withholds_password: bool,
     /// libpq asks for TLS first. A lab's servers have none, so that would only cost time.
     pub(in crate::access) is_lab: bool,
     /// The names of all nodes.
@@ -95,6 +97,7 @@ impl OwnLogin {
         let mut own = Self::of_settings(&settings, &patroni.operator()).unwrap_or_else(|why| Self {
             login: PostgresLogin::plain(&user, "postgres"),
             refusal: Some(why),
+            withholds_password: settings.get("password").is_some(),
             ..Self::default()
         });
         if let Some(why) = &mut own.refusal {
@@ -146,6 +149,10 @@ impl OwnLogin {
     /// Returns whether the client of a connection string is this user.
     pub(super) fn is_user_of(&self, read: &Parameters) -> bool {
         read.user.is_none() || read.user.as_deref() == self.login.user()
+    }
+
+    pub(super) fn has_password(&self) -> bool {
+        self.login.has_password() || self.withholds_password
     }
 
     pub(super) fn has_authority(&self) -> bool {

@@ -33,7 +33,6 @@ fn a_borrowed_password_brings_its_conditions_and_the_stricter_one_counts() {
         (verified, "user=app password=own sslmode=disable", "own disable"),
         ("sslmode: require, sslrootcert: 'SAMPLES/root.crt'", "", "x verify-ca root.crt"),
         ("sslmode: disable", "", "x"),
-        ("sslmode: nonsense", "passfile=/dev/null", ""),
         ("sslmode: prefer", "sslmode=disable", "x disable"),
         ("channel_binding: require", "channel_binding=disable", "x require"),
         ("require_auth: '!password'", "require_auth=password,md5", "x md5"),
@@ -45,6 +44,7 @@ fn a_borrowed_password_brings_its_conditions_and_the_stricter_one_counts() {
         (verified, "sslcrl=/none", "its `sslcrl` contradicts"),
         ("require_auth: md5", "require_auth=password", "its `require_auth` contradicts"),
         ("sslmode: verify-full", "sslmode=disable", "add [postgres]"),
+        ("sslmode: nonsense", "", "add [postgres]"),
     ] {
         let refusal = lent(of_patroni, connect).unwrap_err();
         assert!(refusal.contains(why), "{of_patroni} and {connect}: {refusal}");

@@ -242,7 +242,7 @@ impl<'c> OwnCase<'c> {
         let (who, passwords) =
             if is_refused { (None, [0; 5]) } else { (of_psql.0.as_ref().ok(), of_psql.1.passwords) };
         let may_go_without_tls =
-            self.settings.get("sslmode").is_none_or(|mode| ["allow", "prefer"].contains(&&**mode));
+            self.settings.get("sslmode").is_none_or(|mode| ["disable", "allow", "prefer"].contains(&&**mode));
         let is_needless = is_refused && of_psql.0.is_ok() && !may_go_without_tls;
         if of_netsplit.0.as_ref().ok() == who && of_netsplit.1.passwords == passwords && !is_needless {
             return Ok(());

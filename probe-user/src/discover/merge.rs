@@ -232,7 +232,7 @@ tls = { cacert = "/etc/ca.pem" }
 
 [timings]
 # Lowered in March.
-ttl = 20 # for the shop
+ttl = 20 # for the tills
 loop_wait = 10
 retry_timeout = 10
 

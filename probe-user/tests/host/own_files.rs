@@ -20,7 +20,7 @@ fn a_directory_with_a_file_of_the_user_is_refused_before_anything_begins() {
         "compare stop.toml --cluster cluster.toml --vary step.2.wait=1s,2s",
         "hunt --cluster cluster.toml --for 1s",
         "map --cluster cluster.toml",
-        "tune --outage 60s --survive 5s",
+        "tune --lab fast --outage 60s --survive 5s",
     ] {
         assert_says(&project, &format!("{verb} --out ."), 2, &["./report.html exists", "`--out`"]);
     }

@@ -3,7 +3,7 @@
 use percent_encoding::percent_decode_str;
 
 use super::{Secrets, command::labels_a_secret};
-use crate::{application::Application, cluster::Inventory, system::System};
+use crate::{application::Application, cluster::Inventory, system::{ServerSpec, System}};
 
 /// The keys of a scenario with a text that it looks for.
 const WANTED: [&str; 4] = ["prints", "contains", "lacks", "body"];
@@ -50,6 +50,7 @@ impl Secrets {
             .chain(&inventory.etcd.endpoints);
         addresses.for_each(|address| self.add_connect(address));
         inventory.system.iter().for_each(|system| self.add_system(system));
+        inventory.nodes.iter().flat_map(|node| node.server.values()).for_each(|server| self.add_server(server));
         inventory.site_clusters().iter().for_each(|(_, site)| self.add_inventory(site));
     }
 
@@ -62,11 +63,19 @@ impl Secrets {
             .chain(&system.groups)
             .for_each(|name| self.add_name(&name.to_string()));
         system.env.iter().for_each(|(name, value)| self.add_variable(name, value));
-        for script in system.commands().into_iter().filter_map(|(_, command)| command) {
+        let System { ready, fenced, links, warnings, setup, .. } = system;
+        let of_clients = system.commands().into_iter().filter_map(|(_, command)| command);
+        for script in of_clients.chain([ready, fenced, links, warnings, setup].into_iter().flatten()) {
             self.add_script(script);
         }
-        for start in system.server.values().filter_map(|server| server.start.as_ref()) {
-            self.add_script(start);
+        for servers in system.lab_nodes.iter().chain([&system.server]) {
+            servers.values().for_each(|server| self.add_server(server));
+        }
+    }
+
+    fn add_server(&mut self, server: &ServerSpec) {
+        for script in server.init.iter().chain(&server.start) {
+            self.add_script(script);
         }
     }
 

@@ -19,10 +19,12 @@ prepare = 'PGPASSWORD=Zq7x-prepare sleep 0.1; true'
 write = 'PGPASSWORD=Zq7x-write sleep 0.05; echo $NETSPLIT_ID >> DATA/ids'
 read = 'PGPASSWORD=Zq7x-read sleep 0.1; cat DATA/ids'
 clean = 'PGPASSWORD=Zq7x-clean sleep 0.1; true'
+links = 'PGPASSWORD=Zq7x-links sleep 0.1; true'
 warnings = 'PGPASSWORD=Zq7x-warnings sleep 0.1; echo "weak: $DB_PASSWORD, $DSN"'
 "#;
 
 const SERVER: &str = r#"
+setup = 'PGPASSWORD=Zq7x-lab-setup sleep 0.1; true'
 [system.server.store]
 init = 'PGPASSWORD=Zq7x-init sleep 0.1; true'
 start = 'echo "starting with $DB_PASSWORD"; PGPASSWORD=Zq7x-start sleep 600; true'

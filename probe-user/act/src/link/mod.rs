@@ -27,7 +27,7 @@ use netsplit_cut::cut::own_connections;
 use netsplit_host::{address_now, within};
 use netsplit_model::{
     agent::{ActionOutcome, LinkChange, LinkRequest},
-    cluster::Node,
+    cluster::{Node, Protected},
     document::list_of,
     events::{EndedBy, LastingFault},
     lock,
@@ -61,6 +61,7 @@ pub(crate) fn change(request: &LinkRequest, context: &ActionContext<'_>) -> Resu
     let saved = within(&node.transport, || {
         let network = Network::read().map_err(|error| failed(node, &error))?;
         let link = choose(&network, node, interface, &ssh)?;
+        refuse_protected(&network, link, node, &request.protect)?;
         if !link.is_up {
             let why = format!("the link {} on {} is down already", link.name, node.name);
             return Err(ActError::Impossible(why));
@@ -118,6 +119,18 @@ fn choose<'n>(
              `interface`, reach the host over another network, or cut the node off with kind = \"isolate\" and protocol = \"any\"",
             link.name,
             client.ip()
+        ))),
+    }
+}
+
+fn refuse_protected(network: &Network, link: &Link, node: &Node, protect: &[Protected]) -> Result<(), ActError> {
+    let lost = network.depending_on(link);
+    match protect.iter().find(|address| network.needs_one_of(&lost, address)) {
+        None => Ok(()),
+        Some(address) => Err(ActError::Impossible(format!(
+            "the link {} on {} stays up, because the protected address {address} needs it: name another `interface`, or add \
+             `--cut-protected`",
+            link.name, node.name
         ))),
     }
 }

@@ -13,6 +13,7 @@ use rtnetlink::{
 };
 
 use netsplit_host::netlink::ask;
+use netsplit_model::cluster::Protected;
 
 #[derive(Debug, Default)]
 pub(super) struct Link {
@@ -50,6 +51,17 @@ impl Network {
     pub(super) fn link_with(&self, address: IpAddr) -> Option<&Link> {
         let (_, index) = self.addresses.iter().find(|(own, _)| *own == address)?;
         self.links.iter().find(|link| link.index == *index)
+    }
+
+    /// Returns whether one of these links has an address in a network, or leads to that network.
+    pub(super) fn needs_one_of(&self, links: &BTreeSet<u32>, network: &Protected) -> bool {
+        let peer = network.addresses.hosts().next().unwrap_or_else(|| network.addresses.addr());
+        self.addresses.iter().any(|&(own, home)| {
+            if network.addresses.contains(&own) {
+                return links.contains(&home);
+            }
+            own.is_ipv4() == peer.is_ipv4() && way_to(peer, own).is_some_and(|way| links.contains(&way))
+        })
     }
 
     /// Returns the link, and all whose packets may pass through it.

@@ -2,7 +2,7 @@
 
 use std::{process::Command, thread, time::Duration};
 
-use super::{Network, SavedLink, choose};
+use super::{Network, SavedLink, choose, refuse_protected};
 use crate::{
     left_behind::left_in,
     manager::Unused,
@@ -105,6 +105,27 @@ fn a_link_that_ssh_needs_stays_up() {
             let said = choose(&network, node, Some(interface), &ssh).err().map(|error| error.to_string());
             assert_eq!(said.is_some(), refusal.is_some(), "{interface} {client}: {said:?}");
             assert!(said.zip(refusal).is_none_or(|(said, refusal)| said.contains(refusal)), "{interface}");
+        }
+    });
+}
+
+#[test]
+fn a_link_that_a_protected_address_needs_stays_up() {
+    on_a_node(|node| {
+        let network = Network::read().expect("links");
+        for (interface, address, is_refused) in [
+            ("data", "10.2.0.5:22", false),
+            ("data", "10.2.0.0/24", false),
+            ("admin", "10.2.0.5:22", true),
+            ("admin", "10.2.0.1", true),
+            ("data", "192.0.2.0/24", true),
+            ("admin", "192.0.2.0/24", false),
+            ("data", "fd01::5", true),
+            ("port", "10.3.0.5", true),
+        ] {
+            let link = choose(&network, node, Some(interface), &[]).expect("a link");
+            let checked = refuse_protected(&network, link, node, &[address.parse().expect("an address")]);
+            assert_eq!(checked.is_err(), is_refused, "{interface} {address}");
         }
     });
 }

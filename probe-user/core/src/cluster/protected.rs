@@ -73,9 +73,17 @@ impl FromStr for Protected {
             },
         };
         let alone = addresses.parse::<IpAddr>().map(IpNet::from);
-        let addresses = alone.or_else(|_| addresses.parse()).map_err(|_| wrong())?.trunc();
+        let addresses = on_the_wire(alone.or_else(|_| addresses.parse()).map_err(|_| wrong())?.trunc());
         let port = port.map(str::parse).transpose().map_err(|_| wrong())?;
         if port == Some(0) { Err(wrong()) } else { Ok(Self { addresses, port }) }
+    }
+}
+
+/// Returns `192.0.2.10` for `::ffff:192.0.2.10`, which `ss` prints for a socket of both families.
+fn on_the_wire(addresses: IpNet) -> IpNet {
+    match (addresses.addr().to_canonical(), addresses.prefix_len().checked_sub(96)) {
+        (IpAddr::V4(address), Some(length)) => IpNet::new_assert(address.into(), length),
+        _ => addresses,
     }
 }
 
@@ -124,6 +132,9 @@ mod tests {
             let protected = Protected { addresses: addresses.parse().unwrap(), port };
             assert_eq!(text.parse(), Ok(protected), "{text}");
             assert_eq!(protected.to_string(), text);
+        }
+        for (mapped, plain) in [("::ffff:192.0.2.10", "192.0.2.10"), ("[::ffff:10.0.0.0/120]:22", "10.0.0.0/24:22")] {
+            assert_eq!(mapped.parse::<Protected>(), plain.parse());
         }
         // Address bits behind the prefix length are ignored.
         assert_eq!("10.0.0.7/24".parse::<Protected>().unwrap().to_string(), "10.0.0.0/24");

@@ -192,10 +192,7 @@ fn isolate_leader(
     let shape = &Shape::Links(layout.links().into_iter().filter(|link| has(*link, leader)).collect());
     let text = CutScenario { survey, shape, layout, times, then: None }.rules(cluster.inventory, "");
     let (inventory, cutting) = (cluster.inventory, cluster.cutting);
-    let mut protect = Vec::new();
-    if !cutting.cut_protected {
-        protect.extend(cutting.protect.iter().chain(&inventory.protect).copied());
-    }
+    let protect = cutting.protected(inventory);
     let request = CutRequest {
         id: None,
         plan: resolve_by(agent, &policy::parse("the leader alone", &text)?, inventory, &mut roles)?,

@@ -11,6 +11,7 @@ use netsplit_model::{
 };
 use netsplit_patroni::is_as_expected;
 use netsplit_scenario::{ActionStep, Scenario, StepContext, StepKind};
+use super::Cutting;
 
 /// The nodes that `@replica`, `@sync` and `@leader-site` meant in the last step that disturbed them.
 ///
@@ -93,12 +94,14 @@ pub fn needs_rehearsal(scenario: &Scenario, cluster: &Inventory) -> bool {
 pub fn rehearse(
     scenario: &Scenario,
     cluster: &Inventory,
+    cutting: &Cutting,
     roles: &Roles,
     agent: &dyn Agent,
 ) -> Result<(), String> {
     let roles = roles.clone().at_the_start();
     let context = StepContext::new(cluster, &roles);
     for (act, operation) in rehearsals(scenario, cluster) {
+        let operation = operation.protecting(&cutting.protected(cluster));
         let nodes = match &act.node {
             Some(node) => context.names_of(node).or_else(|_| context.names_of(&Role::All))?,
             // Any node can lead its site when the step begins.

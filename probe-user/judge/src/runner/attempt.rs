@@ -131,7 +131,7 @@ impl<'run> Attempt<'run> {
     pub(super) fn go(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
         self.wait_for_health(until)?;
         let roles = roles_now(self.live.events(), &mut None).with_sites(self.cuts.cluster.connect.sites());
-        rehearse(self.prepared.scenario(), self.inventory, &roles, self.agent).map_err(EarlyEnd::Failed)?;
+        rehearse(self.prepared.scenario(), self.inventory, self.cuts.cluster.cutting, &roles, self.agent).map_err(EarlyEnd::Failed)?;
         self.rehearse_steps(&roles)?;
         if let Some(warning) = sides::observer_warning(self.prepared, self.inventory, &roles) {
             self.progress
@@ -425,10 +425,12 @@ impl<'run> Attempt<'run> {
             self.live.acted.get_or_insert(acted.began);
         }
         let acted = self.acted.insert(acted);
+        let protect = self.cuts.cluster.cutting.protected(self.inventory);
         let request = |node: Option<String>| {
             let all = act.action.operations(&StepContext { node: node.as_deref(), ..context })?.into_iter();
             Ok(all
                 .map(|operation| {
+                    let operation = operation.protecting(&protect);
                     Request::Act(agent::ActionRequest { node: node.clone(), timeout, operation })
                 })
                 .collect())

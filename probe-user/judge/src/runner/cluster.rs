@@ -62,3 +62,13 @@ pub struct Cutting {
     /// Whether cuts may touch protected addresses, too.
     pub cut_protected: bool,
 }
+
+impl Cutting {
+    /// Returns the addresses that no fault may cut off in a cluster.
+    pub fn protected(&self, cluster: &Inventory) -> Vec<Protected> {
+        if self.cut_protected {
+            return Vec::new();
+        }
+        [self.protect.as_slice(), &cluster.protect].concat()
+    }
+}

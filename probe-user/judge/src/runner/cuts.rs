@@ -56,7 +56,7 @@ impl<'run> Cuts<'run> {
         let mut edges = planned_edges(&named, Some(inventory), &self.in_force());
         // A pod that is not there can neither send nor get a probe.
         edges.retain(|edge| !addresses.missing().contains(&edge.peer.as_str()));
-        let protect = cutting.protect.iter().chain(&inventory.protect).filter(|_| !cutting.cut_protected);
+        let protect = cutting.protected(inventory);
         let request = cut::CutRequest {
             id: None,
             plan: plan.clone(),
@@ -64,7 +64,7 @@ impl<'run> Cuts<'run> {
             choice: cutting.choice,
             flavour: TcFlavour::default(),
             cut_own_session: false,
-            protect: protect.copied().collect(),
+            protect,
             edges: edges.clone(),
         };
         let parties =

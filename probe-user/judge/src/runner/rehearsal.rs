@@ -135,8 +135,7 @@ impl<'r> Rehearsal<'r> {
                 .filter_map(|mut roles| resolve_by(self.agent, policy, cluster, &mut roles).ok())
                 .collect()
         };
-        let protect = cutting.protect.iter().chain(&cluster.protect).filter(|_| !cutting.cut_protected);
-        let protect: Vec<_> = protect.copied().collect();
+        let protect = cutting.protected(cluster);
         plans.into_iter().try_for_each(|plan| {
             let mut rules = plan.nodes.iter().flat_map(|node| &node.rules);
             let may_be_made = self.has_run && rules.any(|rule| !rule.interfaces.is_empty());

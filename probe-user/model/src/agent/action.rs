@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Refused;
 use netsplit_core::{
-    cluster::{Server, SiteChange, StandbySection},
+    cluster::{Protected, Server, SiteChange, StandbySection},
     events::{Answered, LeftBehind},
 };
 
@@ -117,6 +117,19 @@ pub struct LinkRequest {
     pub change: LinkChange,
     /// The client's and the server's end of the SSH connections to all hosts. A link that carries one of them stays up.
     pub ssh: Vec<(SocketAddr, SocketAddr)>,
+    /// A link that has one of these addresses, or leads to one, stays up.
+    pub protect: Vec<Protected>,
+}
+
+impl Operation {
+    /// Returns the operation with the addresses that it must not cut off.
+    #[must_use]
+    pub fn protecting(mut self, protect: &[Protected]) -> Self {
+        if let Self::Link(link) = &mut self {
+            link.protect = protect.to_vec();
+        }
+        self
+    }
 }
 
 /// What happens to a network interface.

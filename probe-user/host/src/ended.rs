@@ -74,6 +74,28 @@ pub enum NoResult {
 
 /// Returns the last line with text, short and without control characters.
 pub fn last_line(text: &str) -> String {
-    let line = text.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default();
-    visible(&in_short(line, LONGEST_LINE)).into()
+    visible(&in_short(last_whole_line(text).unwrap_or_default(), LONGEST_LINE)).into()
+}
+
+pub(crate) fn last_whole_line(text: &str) -> Option<&str> {
+    text.lines().map(str::trim).rfind(|line| !line.is_empty() && !is_detail(line))
+}
+
+/// Returns whether psql has added this line below an error. Such lines quote the statement and its rows.
+fn is_detail(line: &str) -> bool {
+    let is_field = ["DETAIL:  ", "HINT:  ", "CONTEXT:  ", "QUERY:  "].iter().any(|field| line.starts_with(field));
+    let position = line.strip_prefix("LINE ").and_then(|rest| rest.split_once(": "));
+    is_field || line == "^" || position.is_some_and(|(number, _)| number.parse::<u32>().is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_line_of_psql_is_its_error_and_no_row() {
+        for details in ["DETAIL:  Key (email)=(gina@example.org) already exists.\n", "LINE 1: select 'gina'\n     ^\n"] {
+            assert_eq!(last_line(&format!("first\nERROR:  no\n{details}")), "ERROR:  no");
+        }
+    }
 }

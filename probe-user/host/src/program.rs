@@ -16,6 +16,7 @@ use std::{
 use rustix::process::Signal;
 
 use crate::{Process, descendants_of, in_pod};
+use crate::ended::last_whole_line;
 
 /// How many bytes of each output stream are kept.
 const KEPT: u64 = 1024 * 1024;
@@ -91,7 +92,7 @@ impl Program {
         if ended.status.success() {
             return Ok(ended);
         }
-        let said = ended.stderr.trim().lines().last().unwrap_or("it said nothing").to_owned();
+        let said = last_whole_line(&ended.stderr).unwrap_or("it said nothing").to_owned();
         Err(ProgramError::Failed { command, status: ended.status, said })
     }
 

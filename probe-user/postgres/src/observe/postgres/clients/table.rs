@@ -16,6 +16,12 @@ pub(super) const SCHEMA: &str = "netsplit";
 /// How many of the newest rows a reader asks for. The clients of a run write them in about eight seconds.
 const NEWEST: usize = 200;
 
+/// Lists the roles to which `ALTER DEFAULT PRIVILEGES` opens each new table of this user, quoted for SQL.
+const GRANTED_BY_DEFAULT: &str = "\
+    SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END
+    FROM pg_catalog.pg_default_acl, aclexplode(defaclacl)
+    WHERE defaclobjtype = 'r' AND pg_get_userbyid(defaclrole) = current_user AND grantee <> defaclrole";
+
 /// A table of clients. Each watch has one of its own.
 #[derive(Clone, Debug)]
 pub(super) struct Table {
@@ -97,6 +103,10 @@ impl Table {
                 client text NOT NULL, place bigint GENERATED ALWAYS AS IDENTITY);
              CREATE INDEX ON {table} (place)"
         );
+        let by_default = session.first_column(Patience::USUAL, GRANTED_BY_DEFAULT).await?;
+        if !by_default.is_empty() {
+            sql = format!("{sql}; REVOKE ALL ON {table} FROM {}", by_default.join(", "));
+        }
         let roles = self.other_roles(session).await?.join(", ");
         if !roles.is_empty() {
             sql = format!(

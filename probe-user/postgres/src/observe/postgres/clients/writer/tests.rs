@@ -209,9 +209,12 @@ async fn a_table_that_is_made_again_is_granted_to_the_roles_of_the_run() {
     let (send, grants) = mpsc::channel();
     let mut bench = Bench::new(move |request, _| {
         if let Request::Sql(_, sql) = request {
-            for grant in sql.split("; ").filter(|statement| statement.starts_with("GRANT")) {
+            for grant in sql.split("; ").filter(|statement| statement.starts_with("GRANT") || statement.starts_with("REVOKE")) {
                 send.send(grant.trim_end_matches('\0').to_owned()).unwrap();
             }
+        }
+        if is(request, "pg_default_acl") {
+            return Some(row(&["PUBLIC"]));
         }
         if is(request, "rolname IN ('Shop', 'o''neil')") {
             return Some(row(&["\"Shop\""]));
@@ -223,7 +226,7 @@ async fn a_table_that_is_made_again_is_granted_to_the_roles_of_the_run() {
     bench.write().await;
     assert_eq!(
         grants.try_iter().collect::<Vec<_>>(),
-        ["GRANT USAGE ON SCHEMA netsplit TO \"Shop\"", "GRANT SELECT, INSERT ON t TO \"Shop\""]
+        ["REVOKE ALL ON t FROM PUBLIC", "GRANT USAGE ON SCHEMA netsplit TO \"Shop\"", "GRANT SELECT, INSERT ON t TO \"Shop\""]
     );
 }
 

@@ -83,7 +83,8 @@ pub(crate) fn last_whole_line(text: &str) -> Option<&str> {
 
 /// Returns whether psql has added this line below an error. Such lines quote the statement and its rows.
 fn is_detail(line: &str) -> bool {
-    let is_field = ["DETAIL:  ", "HINT:  ", "CONTEXT:  ", "QUERY:  "].iter().any(|field| line.starts_with(field));
+    let is_field =
+        ["DETAIL:  ", "HINT:  ", "CONTEXT:  ", "QUERY:  "].iter().any(|field| line.starts_with(field));
     let position = line.strip_prefix("LINE ").and_then(|rest| rest.split_once(": "));
     is_field || line == "^" || position.is_some_and(|(number, _)| number.parse::<u32>().is_ok())
 }
@@ -94,7 +95,9 @@ mod tests {
 
     #[test]
     fn the_last_line_of_psql_is_its_error_and_no_row() {
-        for details in ["DETAIL:  Key (email)=(gina@example.org) already exists.\n", "LINE 1: select 'gina'\n     ^\n"] {
+        for details in
+            ["DETAIL:  Key (email)=(gina@example.org) already exists.\n", "LINE 1: select 'gina'\n     ^\n"]
+        {
             assert_eq!(last_line(&format!("first\nERROR:  no\n{details}")), "ERROR:  no");
         }
     }

@@ -15,8 +15,8 @@ use std::{
 
 use rustix::process::Signal;
 
-use crate::{Process, descendants_of, in_pod};
 use crate::ended::last_whole_line;
+use crate::{Process, descendants_of, in_pod};
 
 /// How many bytes of each output stream are kept.
 const KEPT: u64 = 1024 * 1024;

@@ -52,6 +52,7 @@ impl DiscoveredCluster {
         }
         pods::keep_old_keys(cluster, &old);
         keep_old_store(cluster, &old);
+        keep_names_of_machines(cluster, &old);
         cluster.accept = old.accept;
         cluster.observer = old.observer;
         cluster.virtual_address = old.virtual_address;
@@ -234,6 +235,20 @@ fn keep_old_nodes(cluster: &mut Inventory, old: &Inventory, notes: &mut [(String
     }
 }
 
+/// Keeps the names that the operator has given to the machines of the store and of `HAProxy`. Sites and scenarios use them.
+fn keep_names_of_machines(cluster: &mut Inventory, old: &Inventory) {
+    let taken: Vec<String> = cluster.machines().iter().map(|machine| machine.name.clone()).collect();
+    let old_machines = old.machines();
+    let proxies = cluster.haproxy.iter_mut().flat_map(|haproxy| &mut haproxy.on);
+    for machine in cluster.etcd.on.iter_mut().chain(proxies) {
+        let known = old_machines.iter().find(|known| known.transport == machine.transport);
+        let is_in_old = old_machines.iter().any(|known| known.name == machine.name);
+        if !is_in_old && let Some(known) = known.filter(|known| !taken.contains(&known.name)) {
+            machine.name.clone_from(&known.name);
+        }
+    }
+}
+
 /// Keeps what the operator has written about a store that netsplit does not watch.
 fn keep_old_store(cluster: &mut Inventory, old: &Inventory) {
     if !cluster.etcd_urls().is_empty() || cluster.patroni.store != old.patroni.store {
@@ -332,6 +347,19 @@ mod tests {
         found.keep_old_tables(old, &|_| ());
         let written = Inventory::parse(&found.written(&[]).unwrap(), "x.toml").unwrap();
         assert_eq!((written.names(), &written.protect[..]), (vec!["web", "h2", "backup"], &ways[..]));
+    }
+
+    #[test]
+    fn a_machine_of_the_store_keeps_its_name() {
+        let machine =
+            |name, last| Node::new(name, format!("ssh:h{last}").parse().unwrap(), [10, 0, 0, last].into());
+        let [old, mut found] = ["dcs", "etcd1"].map(|name| {
+            let mut cluster = Inventory::new("main", Timings::DEFAULT, vec![machine("pg1", 1)]);
+            cluster.etcd.on.push(machine(name, 9));
+            cluster
+        });
+        keep_names_of_machines(&mut found, &old);
+        assert_eq!(found, old);
     }
 
     #[test]

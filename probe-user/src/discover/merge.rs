@@ -8,7 +8,10 @@ use super::{
     comments::{OwnComments, mark, raw, with_missing_comments},
     inventory::{is_plain, is_same_cluster},
 };
-use netsplit_model::cluster::{Inventory, InventoryFile};
+use netsplit_model::{
+    cluster::{Inventory, InventoryFile},
+    document::time_span,
+};
 
 /// The keys that netsplit leaves out if it has seen that they do not apply, with the names of their tables.
 const SEEN_ABSENT: [(&str, &str); 9] = [
@@ -207,6 +210,11 @@ fn add_comments(old: &Decor, new: &mut Decor) {
 }
 
 fn is_same(one: &Value, other: &Value) -> bool {
+    // netsplit writes "90s" as "1m 30s".
+    let span = |value: &Value| time_span(value.as_str()?).ok();
+    if let (Some(one), Some(other)) = (span(one), span(other)) {
+        return one == other;
+    }
     let meaning = |value: &Value| format!("value = {value}").parse::<toml::Table>().ok();
     meaning(one) == meaning(other)
 }
@@ -315,6 +323,13 @@ address = "10.0.0.9"
         let mut old = Inventory::parse(EDITED, "x.toml").unwrap();
         old.nodes.truncate(1);
         assert_eq!(new, old);
+    }
+
+    #[test]
+    fn a_time_keeps_its_spelling() {
+        let found = format!("accept.outage = '90s'{FOUND}");
+        let Merged { text, changed, .. } = merged(&found, "", Some(&found));
+        assert!(changed.is_empty() && text.contains("outage = '90s'"), "{changed:?} {text}");
     }
 
     #[test]

@@ -94,7 +94,7 @@ impl Owner {
             Ok(old) if !old.is_file() && !old.is_symlink() => {
                 return Err(io::Error::other("it is no regular file"));
             }
-            Ok(old) if old.is_file() && old.uid() != 0 => Self { uid: old.uid(), gid: old.gid() },
+            Ok(old) if old.is_file() => self.unless_owned(&old),
             _ => self,
         };
         let folder = path.parent().unwrap_or(Path::new("."));
@@ -108,15 +108,21 @@ impl Owner {
     /// Copies a file to the first free name of `FILE.~1~`, `FILE.~2~` and so on, as `cp --backup=numbered` does. Returns that name.
     pub fn keep_copy(self, path: &Path) -> io::Result<PathBuf> {
         let mut original = File::open(path)?;
+        let owner = self.unless_owned(&original.metadata()?);
         let mut number = 1;
         loop {
             let copy = path.with_added_extension(format!("~{number}~"));
-            match self.create_new(&copy) {
+            match owner.create_new(&copy) {
                 Ok(mut file) => return io::copy(&mut original, &mut file).map(|_| copy),
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Returns the owner of a file, so that root takes no file away from a user. A file of root goes to this owner.
+    fn unless_owned(self, file: &fs::Metadata) -> Self {
+        if file.uid() == 0 { self } else { Self { uid: file.uid(), gid: file.gid() } }
     }
 
     fn take(self, file: &File) {

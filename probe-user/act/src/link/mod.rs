@@ -123,7 +123,12 @@ fn choose<'n>(
     }
 }
 
-fn refuse_protected(network: &Network, link: &Link, node: &Node, protect: &[Protected]) -> Result<(), ActError> {
+fn refuse_protected(
+    network: &Network,
+    link: &Link,
+    node: &Node,
+    protect: &[Protected],
+) -> Result<(), ActError> {
     let lost = network.depending_on(link);
     match protect.iter().find(|address| network.needs_one_of(&lost, address)) {
         None => Ok(()),

@@ -133,7 +133,9 @@ mod tests {
             assert_eq!(text.parse(), Ok(protected), "{text}");
             assert_eq!(protected.to_string(), text);
         }
-        for (mapped, plain) in [("::ffff:192.0.2.10", "192.0.2.10"), ("[::ffff:10.0.0.0/120]:22", "10.0.0.0/24:22")] {
+        for (mapped, plain) in
+            [("::ffff:192.0.2.10", "192.0.2.10"), ("[::ffff:10.0.0.0/120]:22", "10.0.0.0/24:22")]
+        {
             assert_eq!(mapped.parse::<Protected>(), plain.parse());
         }
         // Address bits behind the prefix length are ignored.

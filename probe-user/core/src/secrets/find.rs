@@ -3,7 +3,11 @@
 use percent_encoding::percent_decode_str;
 
 use super::{Secrets, command::labels_a_secret};
-use crate::{application::Application, cluster::Inventory, system::{ServerSpec, System}};
+use crate::{
+    application::Application,
+    cluster::Inventory,
+    system::{ServerSpec, System},
+};
 
 /// The keys of a scenario with a text that it looks for.
 const WANTED: [&str; 4] = ["prints", "contains", "lacks", "body"];
@@ -50,7 +54,11 @@ impl Secrets {
             .chain(&inventory.etcd.endpoints);
         addresses.for_each(|address| self.add_connect(address));
         inventory.system.iter().for_each(|system| self.add_system(system));
-        inventory.nodes.iter().flat_map(|node| node.server.values()).for_each(|server| self.add_server(server));
+        inventory
+            .nodes
+            .iter()
+            .flat_map(|node| node.server.values())
+            .for_each(|server| self.add_server(server));
         inventory.site_clusters().iter().for_each(|(_, site)| self.add_inventory(site));
     }
 

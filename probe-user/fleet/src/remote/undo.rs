@@ -84,8 +84,12 @@ impl Connection {
     fn undo(&self, change: UndoableChange) -> Result<String, LeftBehind> {
         let Order { host, cluster, .. } = &self.order;
         if let UndoableChange::Link(node, interface) = change {
-            let operation =
-                Operation::Link(LinkRequest { interface, change: LinkChange::Up, ssh: Vec::new(), protect: Vec::new() });
+            let operation = Operation::Link(LinkRequest {
+                interface,
+                change: LinkChange::Up,
+                ssh: Vec::new(),
+                protect: Vec::new(),
+            });
             let act = ActionRequest { node: Some(node.clone()), timeout: START, operation };
             let undone = self.call::<ActionOutcome>(Request::Act(act));
             return undone.map(|outcome| outcome.said).map_err(|refused| LeftBehind {

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use super::Cutting;
 use netsplit_model::{
     agent::{ActionOutcome, ActionRequest, Agent, Operation, Refused, Request, TO_THE_END},
     at_once,
@@ -11,7 +12,6 @@ use netsplit_model::{
 };
 use netsplit_patroni::is_as_expected;
 use netsplit_scenario::{ActionStep, Scenario, StepContext, StepKind};
-use super::Cutting;
 
 /// The nodes that `@replica`, `@sync` and `@leader-site` meant in the last step that disturbed them.
 ///

@@ -131,7 +131,8 @@ impl<'run> Attempt<'run> {
     pub(super) fn go(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
         self.wait_for_health(until)?;
         let roles = roles_now(self.live.events(), &mut None).with_sites(self.cuts.cluster.connect.sites());
-        rehearse(self.prepared.scenario(), self.inventory, self.cuts.cluster.cutting, &roles, self.agent).map_err(EarlyEnd::Failed)?;
+        rehearse(self.prepared.scenario(), self.inventory, self.cuts.cluster.cutting, &roles, self.agent)
+            .map_err(EarlyEnd::Failed)?;
         self.rehearse_steps(&roles)?;
         if let Some(warning) = sides::observer_warning(self.prepared, self.inventory, &roles) {
             self.progress

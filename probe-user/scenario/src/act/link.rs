@@ -54,7 +54,12 @@ fn read(table: &Table<'_>) -> Result<Box<dyn ClusterAction>, Reported> {
 
 impl LinkStep {
     fn request(&self, change: LinkChange) -> Operation {
-        Operation::Link(LinkRequest { interface: self.interface.clone(), change, ssh: Vec::new(), protect: Vec::new() })
+        Operation::Link(LinkRequest {
+            interface: self.interface.clone(),
+            change,
+            ssh: Vec::new(),
+            protect: Vec::new(),
+        })
     }
 }
 

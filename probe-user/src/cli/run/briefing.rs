@@ -226,7 +226,8 @@ fn rehearse_all(
             }
         }
         let cannot = |why: &str| format!("`{}` cannot run: {why}", prepared.scenario().id);
-        rehearse(prepared.scenario(), cluster, cutting, roles, agent).map_err(|why| miette!("{}", cannot(&why)))?;
+        rehearse(prepared.scenario(), cluster, cutting, roles, agent)
+            .map_err(|why| miette!("{}", cannot(&why)))?;
         rehearse_steps(prepared, cluster, cutting, roles, agent)
             .map_err(|why| refused(Refused { said: cannot(&why.said), ..why }))
     })

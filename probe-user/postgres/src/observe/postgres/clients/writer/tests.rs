@@ -209,7 +209,10 @@ async fn a_table_that_is_made_again_is_granted_to_the_roles_of_the_run() {
     let (send, grants) = mpsc::channel();
     let mut bench = Bench::new(move |request, _| {
         if let Request::Sql(_, sql) = request {
-            for grant in sql.split("; ").filter(|statement| statement.starts_with("GRANT") || statement.starts_with("REVOKE")) {
+            for grant in sql
+                .split("; ")
+                .filter(|statement| statement.starts_with("GRANT") || statement.starts_with("REVOKE"))
+            {
                 send.send(grant.trim_end_matches('\0').to_owned()).unwrap();
             }
         }
@@ -226,7 +229,11 @@ async fn a_table_that_is_made_again_is_granted_to_the_roles_of_the_run() {
     bench.write().await;
     assert_eq!(
         grants.try_iter().collect::<Vec<_>>(),
-        ["REVOKE ALL ON t FROM PUBLIC", "GRANT USAGE ON SCHEMA netsplit TO \"Shop\"", "GRANT SELECT, INSERT ON t TO \"Shop\""]
+        [
+            "REVOKE ALL ON t FROM PUBLIC",
+            "GRANT USAGE ON SCHEMA netsplit TO \"Shop\"",
+            "GRANT SELECT, INSERT ON t TO \"Shop\""
+        ]
     );
 }
 

@@ -76,8 +76,10 @@ impl Secrets {
         for script in of_clients.chain([ready, fenced, links, warnings, setup].into_iter().flatten()) {
             self.add_script(script);
         }
-        for servers in system.lab_nodes.iter().chain([&system.server]) {
-            servers.values().for_each(|server| self.add_server(server));
+        for server in
+            system.lab_nodes.iter().flat_map(|servers| servers.values()).chain(system.server.values())
+        {
+            self.add_server(server);
         }
     }
 

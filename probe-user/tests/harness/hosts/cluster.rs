@@ -6,6 +6,7 @@ use std::{
     fs,
     io::{Read, Write},
     net::{Ipv4Addr, TcpStream},
+    os::unix::fs::{MetadataExt, chown},
     time::Duration,
 };
 
@@ -108,7 +109,10 @@ impl Hosts {
             inventory.etcd = EtcdEndpoints::default();
         }
         inventory.patroni.store = Some(store);
-        inventory.save(&self.on_laptop(INVENTORY)).unwrap();
+        let (file, home) = (self.on_laptop(INVENTORY), fs::metadata(self.on_laptop("")).unwrap());
+        inventory.save(&file).unwrap();
+        // Only its owner can read an inventory.
+        chown(file, Some(home.uid()), Some(home.gid())).unwrap();
         INVENTORY
     }
 

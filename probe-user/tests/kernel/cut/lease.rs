@@ -34,7 +34,8 @@ fn a_cut_ends_with_its_lease_when_its_controller_is_gone() {
         assert!(again - begun >= Duration::from_secs(12), "{:?}", again - begun);
         assert!(again - in_force <= Duration::from_secs(15), "{:?}", again - in_force);
 
-        let table = status_table();
+        // A wide row of another test's cut would wrap this one.
+        let table = netsplit(&["status", "--on", &pair.node_target().to_string()]).data();
         let line = table.lines().find(|line| line.contains(&id)).unwrap();
         assert!(line.contains("ended by its time limit"), "{table}");
 

@@ -86,7 +86,8 @@ fn the_guide_leads_to_a_report() {
     script.run(&mut project.shell());
     let run: RunResult = result(&script.folder().join("isolated"));
     let events = fs::read_to_string(script.folder().join("isolated/events.jsonl")).unwrap();
-    assert!(events.contains(r#""server":"output""#), "the output of the containers is kept");
+    assert!(events.contains("logs-left-out"), "netsplit reads the output of the containers");
+    assert!(!events.contains(r#""server":"output""#), "only `--logs` keeps that output");
     assert!(run.figures.each().iter().all(|figure| figure.value > Some(0.0)), "{:#?}", run.figures);
     assert!(run.clients.iter().all(|client| !client.name.contains("_s1")), "a Sentinel has no data");
 }

@@ -94,6 +94,10 @@ impl KeptSession {
     }
 
     fn ended(&mut self, error: &ConnectError) {
+        // netsplit withholds this login for good, so a run would wait in vain for the first state.
+        if matches!(error, ConnectError::RefusedBefore(_) | ConnectError::TlsFiles(_)) {
+            self.state.stop_awaiting();
+        }
         match why(error) {
             Some(state) => self.state.saw(OpenSession::Ended(state)),
             None => self.trouble.saw(format!("no session can be kept: {}", in_a_line(error))),

@@ -79,14 +79,12 @@ impl Terminal {
         let reader = thread::spawn(move || {
             let mut buffer = [0; 4096];
             while !end_of_reading.load(Ordering::Relaxed) {
-                let mut fds = [PollFd::new(&reader, PollFlags::IN)];
-                let moment = Timespec { tv_sec: 0, tv_nsec: 20_000_000 };
-                if poll(&mut fds, Some(&moment)).unwrap() == 0 {
+                if !has_output(&reader, Timespec { tv_sec: 0, tv_nsec: 20_000_000 }) {
                     continue;
                 }
+                let mut seen = seen.lock().unwrap();
                 // Reading fails when the test is over and has closed the other end.
                 let Ok(count) = reader.read(&mut buffer) else { return };
-                let mut seen = seen.lock().unwrap();
                 seen.parser.process(&buffer[..count]);
                 seen.bytes.extend_from_slice(&buffer[..count]);
             }
@@ -167,11 +165,13 @@ impl Terminal {
         }
     }
 
-    /// Waits until the program ends, and returns its exit code.
+    /// Waits until the program has ended and all its output has been read. Returns its exit code.
     pub fn code(&mut self, limit: Duration) -> Option<i32> {
         let deadline = Instant::now() + limit;
         loop {
-            if let Some(status) = self.child.try_wait().unwrap() {
+            if let Some(status) = self.child.try_wait().unwrap()
+                && !self.master.as_ref().is_some_and(|master| has_output(master, Timespec::default()))
+            {
                 return status.code();
             }
             assert!(Instant::now() < deadline, "it still runs\n{}", self.text());
@@ -218,6 +218,10 @@ impl Drop for Terminal {
         let _ = self.child.wait();
         self.over.store(true, Ordering::Relaxed);
     }
+}
+
+fn has_output(master: &File, patience: Timespec) -> bool {
+    poll(&mut [PollFd::new(master, PollFlags::IN)], Some(&patience)).unwrap() > 0
 }
 
 fn size(columns: u16, rows: u16) -> Winsize {

@@ -9,6 +9,7 @@ pub mod application;
 pub mod clients;
 pub mod clock;
 pub mod cluster;
+pub mod consequence;
 pub mod cut;
 pub mod events;
 pub mod libpq;

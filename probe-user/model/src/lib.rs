@@ -13,8 +13,8 @@ pub mod takeover;
 pub mod wire;
 
 pub use netsplit_core::{
-    accept, at_once, clients, clock, cluster, cut, events, libpq, lock, policy, proof, secrets, system,
-    tables,
+    accept, at_once, clients, clock, cluster, consequence, cut, events, libpq, lock, policy, proof, secrets,
+    system, tables,
 };
 #[doc(hidden)]
 pub use netsplit_core::{application, traffic};

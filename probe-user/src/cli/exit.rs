@@ -6,26 +6,36 @@ use crate::{
     agents::{joined, refused},
     error::HostCannot,
 };
-use netsplit_model::{agent::Refused, causes::full_disk};
+use netsplit_model::{agent::Refused, causes::full_disk, consequence::Consequence};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum ExitCode {
-    /// As expected.
+    /// netsplit saw all that the command asks about, and it is good.
     Success = 0,
-    /// An expectation failed.
+    /// Something is not as expected, is not acceptable, or would break a failover.
     ExpectationFailed = 1,
     /// Bad usage or a bad file.
     Usage = 2,
-    /// The host lacks a capability, a kernel feature, a dependency, or room on its disk.
+    /// netsplit could not see it, or a host lacks a capability, a kernel feature, a dependency, or room on its disk.
     HostCannot = 3,
-    /// The run is invalid: a cut never hit a packet that it had to hit, or leaked.
+    /// The fault was not as written.
     RunInvalid = 4,
     /// The operator interrupted netsplit, and all cuts were reverted.
     Interrupted = 130,
 }
 
 impl ExitCode {
+    /// Returns the exit code of a command that has found these things. Every verb gets its answer here.
+    pub(super) fn of_findings(findings: impl IntoIterator<Item = Consequence>) -> Self {
+        match findings.into_iter().max() {
+            None | Some(Consequence::Note) => Self::Success,
+            Some(Consequence::Unknown) => Self::HostCannot,
+            Some(Consequence::Harm) => Self::ExpectationFailed,
+            Some(Consequence::Invalid) => Self::RunInvalid,
+        }
+    }
+
     /// Returns the exit code of an error: those of `HostCannot` and `Interrupted` for these types, the former also for a full disk,
     /// and [`Self::Usage`] for all others.
     pub fn of(report: &miette::Report) -> Self {
@@ -59,6 +69,20 @@ pub(super) fn outcome(failed: Vec<Refused>) -> miette::Result<ExitCode> {
 mod tests {
     use super::*;
     use netsplit_model::agent::RefusalReason;
+
+    #[test]
+    fn the_gravest_finding_gives_the_exit_code() {
+        use Consequence::{Harm, Invalid, Note, Unknown};
+        for (findings, code) in [
+            (vec![], 0),
+            (vec![Note], 0),
+            (vec![Unknown, Note], 3),
+            (vec![Harm, Unknown], 1),
+            (vec![Note, Invalid, Harm], 4),
+        ] {
+            assert_eq!(ExitCode::of_findings(findings.clone()) as u8, code, "{findings:?}");
+        }
+    }
 
     #[test]
     fn several_failures_are_one_error() {

@@ -48,7 +48,7 @@ macro_rules! terms {
             /// Returns the rule with its place in the policy, if all its terms could be read.
             pub(super) fn rule(self, origin: usize) -> Result<Rule, Reported> {
                 let terms = Terms { origin, $($name: <$type as Term>::plain(self.$name?.value)),+ };
-                Ok(Rule { node: self.node?.value, terms })
+                Ok(Rule { node: self.node?.value, terms, may_be_idle: false })
             }
         }
 
@@ -178,6 +178,8 @@ pub struct Rule {
     pub node: Role,
     /// The rule's terms. No peers means everyone, `"*"` in the file.
     pub terms: Terms<Peer, Port>,
+    /// Whether it says `must_hit = false`: a run is valid although the rule, or one of its ports, meets no traffic.
+    pub may_be_idle: bool,
 }
 
 impl Rule {

@@ -63,6 +63,9 @@ pub struct WrittenRule {
     /// Whether it is a topology. Its ports can then be those of either end, because some nodes enforce it on the packets that they send.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_topology: bool,
+    /// Whether it says `must_hit = false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_be_idle: bool,
     /// The nodes that enforce it.
     pub nodes: Vec<String>,
     /// The places of the rules that differ from it at most in their ports and their direction. It is one of them.

@@ -150,5 +150,5 @@ fn rule(packets: Exception, target: Target, close_sockets: bool) -> Rule {
         interfaces,
         spared_interfaces: SparedInterfaces::default(),
     };
-    Rule { node: Role::Local, terms }
+    Rule { node: Role::Local, terms, may_be_idle: false }
 }

@@ -18,7 +18,7 @@ impl Policy {
     }
 }
 
-fn of_rule(Rule { node, terms }: &Rule) -> Fields {
+fn of_rule(Rule { node, terms, .. }: &Rule) -> Fields {
     let mut fields = vec![("node", quoted(node))];
     fields.extend(of_packets(&Exception {
         direction: Some(terms.direction),

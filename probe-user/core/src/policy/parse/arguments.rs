@@ -138,7 +138,8 @@ impl RuleOptions {
             policy.description = line;
             match shape.clone() {
                 Some(shape) => {
-                    policy.topologies.push(Topology { shape, terms: rule.terms, is_tcp_by_default: false });
+                    let Rule { terms, may_be_idle, .. } = rule;
+                    policy.topologies.push(Topology { shape, terms, is_tcp_by_default: false, may_be_idle });
                 }
                 None => policy.rules.push(rule),
             }
@@ -178,11 +179,13 @@ impl RuleOptions {
 
     /// Returns the command line as messages show it, and the rule for one of its faults.
     fn rule(&self, origin: usize, fault: Fault) -> Result<(String, Rule), Rejected> {
-        let (problems, all_addresses) = (Problems::default(), fault.all_addresses);
+        let problems = Problems::default();
+        let Fault { all_addresses, may_be_idle, .. } = fault;
         let (line, draft) = self.draft(fault, &problems);
         rule::check(&draft, &problems);
         let mut rule = draft.rule(origin);
         if let Ok(rule) = &mut rule {
+            rule.may_be_idle = may_be_idle;
             shadow::check(&[((0, line.len()).into(), rule.clone())], &problems);
             if all_addresses && (self.is_topology() || !rule.terms.peers.is_empty()) {
                 rule.terms.add_all_addresses();

@@ -109,9 +109,11 @@ fn one_rule(origin: usize, table: Table<'_>) -> Result<Vec<(Span, Rule)>, Report
     }
     let draft = Draft::read(node, &table);
     let all_addresses = bool::read(&table, ALL_ADDRESSES);
+    let may_be_idle = rule::may_be_idle(&table);
     table.finish();
     rule::check(&draft, problems);
     let mut rule = draft.rule(origin)?;
+    rule.may_be_idle = may_be_idle?;
     // A rule without peers has every address already.
     if all_addresses?.value && !rule.terms.peers.is_empty() {
         rule.terms.add_all_addresses();

@@ -1,6 +1,9 @@
 //! A rule's table with lines of iptables instead of terms.
 
-use super::term::{ReadValue, Term};
+use super::{
+    rule,
+    term::{ReadValue, Term},
+};
 use crate::policy::{Role, Rule, iptables};
 use netsplit_text::document::{Problem, Problems, Reported, Span, Table, Value};
 
@@ -15,6 +18,7 @@ pub(super) fn rules(
 ) -> Result<Vec<(Span, Rule)>, Reported> {
     let (span, problems) = (table.span(), table.problems());
     let close_sockets = bool::read(&table, "close_sockets");
+    let may_be_idle = rule::may_be_idle(&table);
     table.named("a rule with `iptables`").finish();
     let entries = if value.as_text().is_some() { vec![*value] } else { value.list()? };
     let lines = entries
@@ -25,6 +29,7 @@ pub(super) fn rules(
     let node = node?.value;
     for rule in &mut all {
         (rule.node, rule.terms.origin) = (node.clone(), origin);
+        rule.may_be_idle = may_be_idle?;
     }
     Ok(all.into_iter().map(|rule| (span, rule)).collect())
 }

@@ -32,3 +32,6 @@ pub(super) use {
 
 /// The key that extends a cut to all addresses of its machines. It is no term, because a plan has only the addresses.
 const ALL_ADDRESSES: &str = "all_addresses";
+
+/// The key that says whether a run needs traffic on a rule. It is no term, because it changes nothing in a plan.
+const MUST_HIT: &str = "must_hit";

@@ -4,11 +4,19 @@ use std::collections::HashMap;
 
 use ipnet::IpNet;
 
-use super::{cable, term::ReadList, word::At};
+use super::{MUST_HIT, cable, term::ReadList, word::At};
 use crate::policy::{
     Action, Flows, LOOPBACK, Peer, Protocol, RejectWith, Role, except::EVERY_INTERFACE, terms::Draft,
 };
-use netsplit_text::document::{Problem, Problems, Span};
+use netsplit_text::document::{Problem, Problems, Reported, Span, Table};
+
+/// Returns whether the table says `must_hit = false`.
+pub(super) fn may_be_idle(table: &Table<'_>) -> Result<bool, Reported> {
+    match table.optional(MUST_HIT) {
+        Some(value) => Ok(!value.boolean()?),
+        None => Ok(false),
+    }
+}
 
 /// Reports every contradiction within one rule.
 pub(super) fn check(draft: &Draft, problems: &Problems) {

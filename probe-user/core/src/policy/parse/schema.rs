@@ -5,7 +5,7 @@
 
 use serde_json::{Value, json};
 
-use super::{ALL_ADDRESSES, except, lines, topology::ENDS};
+use super::{ALL_ADDRESSES, MUST_HIT, except, lines, topology::ENDS};
 use crate::policy::{Namer, Role, ShapeKind, Terms};
 use netsplit_text::schema::{
     Key, TableKind, also, flag, has, node, one_of, one_or_more, party, says, some_of, table, table_of_kinds,
@@ -61,10 +61,10 @@ fn rule() -> Value {
         one_or_more("The rule as lines of iptables, instead of the other keys.", &line),
     ));
     keys.extend(Terms::keys());
-    keys.push(all_addresses());
+    keys.extend([all_addresses(), must_hit()]);
     let mut schema = table("One rule: which packets of a node it matches, and what happens to them.", &keys);
     schema["required"] = json!(["node"]);
-    let beside_lines = json!({"propertyNames": {"enum": ["node", lines::KEY, "close_sockets"]}});
+    let beside_lines = json!({"propertyNames": {"enum": ["node", lines::KEY, "close_sockets", MUST_HIT]}});
     also(&mut schema, json!({"if": has(lines::KEY), "then": beside_lines, "else": has("action")}));
     schema
 }
@@ -79,7 +79,7 @@ fn topology() -> Value {
         ),
     )];
     common.extend(Terms::keys().into_iter().filter(|key| !ENDS.contains(&key.name())));
-    common.push(all_addresses());
+    common.extend([all_addresses(), must_hit()]);
     let kinds = ShapeKind::WORDS
         .iter()
         .map(|(word, kind)| TableKind { when: says("kind", &[word]), keys: keys(*kind) });
@@ -158,4 +158,10 @@ fn all_addresses() -> Key {
     let about = "Whether the cut covers all addresses that its machines have when it begins, such as those of IPv6 and of a second interface. \
                  By default, it covers only those in the inventory.";
     Key::optional(ALL_ADDRESSES, flag(about))
+}
+
+fn must_hit() -> Key {
+    let about =
+        "Whether a run is invalid if this rule or topology hits no real traffic. The default is `true`.";
+    Key::optional(MUST_HIT, flag(about))
 }

@@ -31,6 +31,7 @@ fn one_topology(origin: usize, table: Table<'_>) -> Result<Topology, Reported> {
     let shape = shape(&table, kind);
     let draft = Draft::read(Ok(At { value: Role::All, span: table.span() }), &table);
     let all_addresses = bool::read(&table, ALL_ADDRESSES);
+    let may_be_idle = rule::may_be_idle(&table);
     let names_traffic =
         ["protocol", "ports", "peer_ports", "flows", "tcp_flags"].iter().any(|key| table.has(key));
     table.finish();
@@ -40,7 +41,7 @@ fn one_topology(origin: usize, table: Table<'_>) -> Result<Topology, Reported> {
         terms.add_all_addresses();
     }
     let is_tcp_by_default = !names_traffic && terms.action != Action::Reset && !terms.narrowing.pulls_cable();
-    Ok(Topology { is_tcp_by_default, terms, shape: shape? })
+    Ok(Topology { is_tcp_by_default, terms, shape: shape?, may_be_idle: may_be_idle? })
 }
 
 fn called(kind: ShapeKind) -> &'static str {

@@ -153,5 +153,5 @@ fn to_api_server(rule: &Rule, targets: &Targets<'_>) -> Option<Rule> {
     let means_it = peers.is_empty() && !peer_ports.is_empty() && peer_ports.iter().all(is_store);
     // The API server is never on a pod's `lo`.
     let terms = || Terms { peers: vec![Peer::Node(Role::Dcs)], loopback: false, ..rule.terms.clone() };
-    (means_it && targets.api_server().is_some()).then(|| Rule { node: rule.node.clone(), terms: terms() })
+    (means_it && targets.api_server().is_some()).then(|| Rule { terms: terms(), ..rule.clone() })
 }

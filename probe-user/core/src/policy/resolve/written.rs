@@ -36,6 +36,7 @@ impl Policy {
             }
             let alike = tables.iter().filter(|others| are_alike(lines, others));
             written.push(WrittenRule {
+                may_be_idle: lines[0].may_be_idle,
                 alike: alike.map(|others| others[0].terms.origin).collect(),
                 ..self.written_rule(lines[0].terms.origin, plan, entries)
             });
@@ -49,6 +50,7 @@ impl Policy {
             });
             written.push(WrittenRule {
                 is_topology: true,
+                may_be_idle: topology.may_be_idle,
                 alike: alike.map(|other| other.terms.origin).collect(),
                 ..self.written_rule(topology.terms.origin, plan, entries)
             });
@@ -62,6 +64,7 @@ impl Policy {
             rule: origin,
             name: self.part(origin),
             is_topology: false,
+            may_be_idle: false,
             nodes: enforcing.map(|node| node.node.clone()).collect(),
             alike: Vec::new(),
             entries: entries.all,

@@ -57,11 +57,12 @@ impl Topology {
             peers.extend(self.terms.loopback.then(|| hearer.peer()));
             if !peers.is_empty() {
                 let terms = Terms { direction: Direction::In, peers, ..self.terms.clone() };
-                arriving.push(Rule { node: Role::Name(node.clone()), terms });
+                arriving.push(Rule { node: Role::Name(node.clone()), terms, may_be_idle: self.may_be_idle });
             }
         }
         let leaving = leaving.into_iter().map(|(node, deaf)| Rule {
             node: Role::Name(node),
+            may_be_idle: self.may_be_idle,
             terms: Terms {
                 direction: Direction::Out,
                 peers: deaf.iter().map(ResolvedMember::peer).collect(),

@@ -15,6 +15,8 @@ pub struct Topology {
     pub terms: Terms<Peer, Port>,
     /// Whether its author may take it for a cut of all traffic, although it cuts only TCP: it names no protocol, and nothing that belongs to one.
     pub is_tcp_by_default: bool,
+    /// Whether it says `must_hit = false`: a run is valid although the topology, or one of its ports, meets no traffic.
+    pub may_be_idle: bool,
 }
 
 /// A shape with its members.

@@ -359,7 +359,10 @@ fn members(groups: &[usize], group: usize) -> Vec<Member> {
 fn with(shape: Shape, loopback: bool) -> Policy {
     let text = format!("[[rule]]\nnode = \"*\"\naction = \"drop\"\nloopback = {loopback}");
     let terms = policy(&text).rules.remove(0).terms;
-    Policy { topologies: vec![Topology { shape, terms, is_tcp_by_default: false }], ..Policy::default() }
+    Policy {
+        topologies: vec![Topology { shape, terms, is_tcp_by_default: false, may_be_idle: false }],
+        ..Policy::default()
+    }
 }
 
 /// Returns whether the first node's plan keeps it from hearing the second.

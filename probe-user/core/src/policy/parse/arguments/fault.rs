@@ -1,7 +1,7 @@
 //! Reads what the options of a rule do to packets: `--with`, and its short forms such as `--delay`.
 
 use super::{
-    super::{ALL_ADDRESSES, term::Term},
+    super::{ALL_ADDRESSES, rule, term::Term},
     RuleOptions,
 };
 use crate::policy::{Action, Delay, Exceptions, Narrowing, narrow::Probability};
@@ -15,6 +15,7 @@ pub(super) struct Fault {
     pub(super) delay: Option<Delay>,
     pub(super) except: Exceptions,
     pub(super) all_addresses: bool,
+    pub(super) may_be_idle: bool,
 }
 
 impl RuleOptions {
@@ -72,10 +73,18 @@ impl RuleOptions {
             let delay = Delay::read_keys(&table).map(|read| read.map(|(delay, _)| delay));
             let except = Exceptions::read(&table, "except");
             let all_addresses = bool::read(&table, ALL_ADDRESSES);
+            let may_be_idle = rule::may_be_idle(&table);
             table.finish();
             let (narrowing, delay) = (narrowing?, delay?);
             let action = self.action.or(implied_action(&narrowing, delay));
-            Ok(Fault { action, narrowing, delay, except: except?.value, all_addresses: all_addresses?.value })
+            Ok(Fault {
+                action,
+                narrowing,
+                delay,
+                except: except?.value,
+                all_addresses: all_addresses?.value,
+                may_be_idle: may_be_idle?,
+            })
         })
     }
 }

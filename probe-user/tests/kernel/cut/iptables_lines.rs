@@ -70,7 +70,18 @@ fn any_line() -> impl Strategy<Value = String> {
     let parts = [
         one_of(&["-A", "-A", "-I"]),
         one_of(&["INPUT", "INPUT -i eth0", "INPUT ! -i eth0", "INPUT ! -i lo", "OUTPUT", "OUTPUT -o lo"]),
-        one_of(&["", "", "-s PEER", "! -s PEER", "-d PEER", "-d NODE", "! -d NODE", "-s NODE,PEER"]),
+        one_of(&[
+            "",
+            "",
+            "-s PEER",
+            "! -s PEER",
+            "-d PEER",
+            "-d NODE",
+            "! -d NODE",
+            "-s NODE,PEER",
+            "-m iprange --src-range NODE-PEER",
+            "-m iprange ! --dst-range PEER-PEER",
+        ]),
         one_of(&[
             "",
             "! -p udp",

@@ -206,10 +206,6 @@ fn clients_meet_random_lines_for_programs_as_under_iptables() {
         (0..5).map(|_| (lines(&FOR_BOTH), vec![BackendChoice::Auto, BackendChoice::Nft])).collect();
     cases.push((lines(&["-m owner ! --uid-owner 4321"]), vec![BackendChoice::Auto]));
     cases.push((lines(&["-m cgroup ! --path CGROUP"]), vec![BackendChoice::Auto]));
-    cases.push((
-        vec!["iptables -A INPUT -i eth0 -p tcp -m cgroup --path CGROUP -j DROP".to_owned()],
-        vec![BackendChoice::Auto],
-    ));
     for some in cases.chunks(4) {
         at_once(some, |(lines, backends)| {
             let lines: Vec<_> = lines.iter().map(|line| line.replace("CGROUP", &program.cgroup)).collect();

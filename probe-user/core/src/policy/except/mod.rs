@@ -18,7 +18,7 @@ use super::{
 };
 use region::Region;
 pub use set::addresses_without;
-pub(super) use set::other_addresses;
+pub(super) use set::{addresses_between, other_addresses};
 
 /// The entry of `interfaces` for all of them, `lo` included.
 pub(super) const EVERY_INTERFACE: &str = "*";
@@ -117,9 +117,27 @@ impl Exception {
     /// Returns whether no packet belongs to these, on any cluster.
     pub(super) fn is_nothing(&self) -> bool {
         let interfaces = interfaces_of(&self.interfaces, &self.except);
-        let Ok(whole) = Region::of(self, &interfaces, &Widest);
-        let known = self.except.0.iter().filter_map(|one| one.regions(&interfaces, &NoNames).ok());
-        whole.without(known.flatten().collect()).next().is_none()
+        self.widest_regions(&interfaces).next().is_none()
+    }
+
+    /// Returns whether some packet can belong both to these and to the others.
+    pub(super) fn may_overlap(&self, others: &Self) -> bool {
+        let all = [self, others].into_iter().chain(self.except.all()).chain(others.except.all());
+        let interfaces = told_apart(all.flat_map(|packets| &packets.interfaces));
+        let (Ok(own), Ok(other)) =
+            (Region::of(self, &interfaces, &Widest), Region::of(others, &interfaces, &Widest));
+        if !own.overlaps(&other) {
+            return false;
+        }
+        let theirs: Vec<_> = others.widest_regions(&interfaces).collect();
+        self.widest_regions(&interfaces).any(|own| theirs.iter().any(|other| own.overlaps(other)))
+    }
+
+    /// Returns all packets that can belong to these on some cluster.
+    fn widest_regions(&self, interfaces: &[String]) -> impl Iterator<Item = Region> + use<> {
+        let Ok(whole) = Region::of(self, interfaces, &Widest);
+        let known = self.except.0.iter().filter_map(|one| one.regions(interfaces, &NoNames).ok());
+        whole.without(known.flatten().collect())
     }
 
     /// Returns the packets as regions that do not overlap.

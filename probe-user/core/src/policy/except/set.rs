@@ -1,6 +1,6 @@
 //! Sets of numbers, and addresses as such numbers.
 
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
@@ -144,6 +144,19 @@ impl Set {
 /// Returns all addresses that are in none of these prefixes.
 pub(in crate::policy) fn other_addresses(prefixes: &[IpNet]) -> Vec<IpNet> {
     Set::of_prefixes(prefixes).others().prefixes()
+}
+
+/// Returns the addresses from `first` to `last`, both included. There are none if the two belong to different families.
+pub(in crate::policy) fn addresses_between(first: IpAddr, last: IpAddr) -> Vec<IpNet> {
+    match (first, last) {
+        (IpAddr::V4(first), IpAddr::V4(last)) => {
+            Set::of([(first.to_ipv6_mapped().to_bits(), last.to_ipv6_mapped().to_bits())]).prefixes()
+        }
+        (IpAddr::V6(first), IpAddr::V6(last)) => {
+            Set::of([(first.to_bits(), last.to_bits())]).without(&Set::of([IPV4])).prefixes()
+        }
+        _ => Vec::new(),
+    }
 }
 
 /// Returns the prefixes that remain of some without others. As in a rule, an empty list of `prefixes` means every address.

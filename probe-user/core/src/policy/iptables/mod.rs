@@ -1,12 +1,13 @@
 //! Lines of iptables as rules.
 //!
 //! A line that drops or rejects becomes a rule. A line that accepts becomes an exception of the rules behind it, and a `!` becomes an
-//! exception of its own line.
+//! exception of its own line. A line is refused if its rule would stop packets that iptables spares.
 
 mod line;
 mod options;
 mod print;
 mod shell;
+mod state;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -33,22 +34,9 @@ fn too_entangled() -> Wrong {
 /// Returns the rules that these texts mean on the node `local`, or each mistake with the number of its text. A text can have several
 /// lines.
 pub(super) fn rules(texts: &[&str], close_sockets: bool) -> Result<Vec<Rule>, Vec<(usize, Wrong)>> {
-    let (mut lines, mut mistakes) = (Vec::new(), Vec::new());
-    for (number, text) in texts.iter().enumerate() {
-        let commands = shell::commands(text).unwrap_or_else(|wrong| {
-            mistakes.push((number, wrong));
-            Vec::new()
-        });
-        for command in commands {
-            match line::read(&command) {
-                Ok(line) => lines.extend(line),
-                Err(wrong) => mistakes.push((number, wrong)),
-            }
-        }
-    }
-    if !mistakes.is_empty() {
-        return Err(mistakes);
-    }
+    let lines = read_lines(texts)?;
+    // The packets that iptables may have accepted because of their state, and netsplit has not.
+    let mut maybe_accepted = Vec::new();
     let mut accepted = Accepted::among(lines.iter().flat_map(|line| &line.packets));
     let (mut rules, mut exceptions) = (Vec::new(), 0);
     for line in in_order(lines) {
@@ -70,7 +58,14 @@ pub(super) fn rules(texts: &[&str], close_sockets: bool) -> Result<Vec<Rule>, Ve
                 return Err(vec![(0, too_entangled())]);
             }
             packets.except.0.extend(before);
+            let mut spared = line.spared_only_by_iptables.iter().chain(&maybe_accepted);
+            if let Some(spared) = spared.find(|spared| packets.may_overlap(spared)) {
+                return Err(vec![(line.text, state::would_cut(spared))]);
+            }
             rules.push(rule(packets, line.target, close_sockets));
+        }
+        if line.target == Target::Accept {
+            maybe_accepted.extend(line.spared_only_by_iptables);
         }
     }
     rules.retain(|rule| !rule.terms.matches_nothing());
@@ -79,6 +74,30 @@ pub(super) fn rules(texts: &[&str], close_sockets: bool) -> Result<Vec<Rule>, Ve
         rule.terms.origin = origin;
     }
     Ok(rules)
+}
+
+/// Returns the lines that say something about packets, or each mistake with the number of its text.
+fn read_lines(texts: &[&str]) -> Result<Vec<Line>, Vec<(usize, Wrong)>> {
+    let (mut lines, mut mistakes) = (Vec::new(), Vec::new());
+    // The lines that `iptables-save` prints name no program, but its first comment does.
+    let mut saved_family = None;
+    for (number, text) in texts.iter().enumerate() {
+        let commands = shell::commands(text).unwrap_or_else(|wrong| {
+            mistakes.push((number, wrong));
+            Vec::new()
+        });
+        for command in commands {
+            if let Some(comment) = command.strip_prefix('#') {
+                saved_family = line::family_of_dump(comment).or(saved_family);
+                continue;
+            }
+            match line::read(&command, number, saved_family) {
+                Ok(line) => lines.extend(line),
+                Err(wrong) => mistakes.push((number, wrong)),
+            }
+        }
+    }
+    if mistakes.is_empty() { Ok(lines) } else { Err(mistakes) }
 }
 
 /// Returns a policy with the rules that these lines mean on the node `local`; `None` if they have a mistake.
@@ -150,5 +169,5 @@ fn rule(packets: Exception, target: Target, close_sockets: bool) -> Rule {
         interfaces,
         spared_interfaces: SparedInterfaces::default(),
     };
-    Rule { node: Role::Local, terms, may_be_idle: false }
+    Rule::new(Role::Local, terms)
 }

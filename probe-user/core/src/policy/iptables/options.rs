@@ -2,7 +2,7 @@
 
 use super::{line::Target, values::wrong};
 use crate::policy::parse::Wrong;
-use netsplit_text::document::did_you_mean;
+use netsplit_text::document::{did_you_mean, list_of};
 
 /// The options: their spellings, of which the first is the name, and the number of their values.
 const OPTIONS: &[(&[&str], usize)] = &[
@@ -15,6 +15,8 @@ const OPTIONS: &[(&[&str], usize)] = &[
     (&["-p", "--protocol", "--proto"], 1),
     (&["-s", "--source", "--src"], 1),
     (&["-d", "--destination", "--dst"], 1),
+    (&["--src-range"], 1),
+    (&["--dst-range"], 1),
     (&["-i", "--in-interface"], 1),
     (&["-o", "--out-interface"], 1),
     (&["--sport", "--source-port", "--sports", "--source-ports"], 1),
@@ -41,12 +43,14 @@ const OPTIONS: &[(&[&str], usize)] = &[
 ];
 
 /// The options that can have a `!` before them.
-pub(super) const NEGATABLE: [&str; 15] = [
+pub(super) const NEGATABLE: [&str; 17] = [
     "--uid-owner",
     "--path",
     "-p",
     "-s",
     "-d",
+    "--src-range",
+    "--dst-range",
     "-i",
     "-o",
     "--sport",
@@ -59,20 +63,26 @@ pub(super) const NEGATABLE: [&str; 15] = [
     "--probability",
 ];
 
-const MODULES: [&str; 12] = [
-    "tcp",
-    "udp",
-    "icmp",
-    "icmp6",
-    "multiport",
-    "state",
-    "conntrack",
-    "statistic",
-    "length",
-    "owner",
-    "cgroup",
-    "comment",
+/// The matches, each with the options of which it needs one.
+const MODULES: [(&str, &[&str]); 13] = [
+    ("tcp", &["-p"]),
+    ("udp", &["-p"]),
+    ("icmp", &["-p"]),
+    ("icmp6", &["-p"]),
+    ("multiport", &["--sport", "--dport", "--ports"]),
+    ("iprange", &["--src-range", "--dst-range"]),
+    ("state", &["--state"]),
+    ("conntrack", &["--state"]),
+    ("statistic", &["--mode"]),
+    ("length", &["--length"]),
+    ("owner", &["--uid-owner"]),
+    ("cgroup", &["--path"]),
+    ("comment", &[]),
 ];
+
+/// The advice for a condition that netsplit does not have. To leave it out would cut more.
+const SAME_PACKETS: &str = "describe the same packets with the options in docs/reference/details/iptables.md; \
+                            without this condition, the line would match other packets, too";
 
 /// An option as a line has it.
 pub(super) struct Given {
@@ -87,7 +97,7 @@ pub(super) struct Options(pub(super) Vec<Given>);
 pub(super) fn other_table(name: &str) -> Wrong {
     wrong(
         format!("netsplit has no table `{name}`"),
-        "write the rule for the table filter, in the chain INPUT or OUTPUT",
+        "netsplit has only the table filter, with the chains INPUT and OUTPUT",
     )
 }
 
@@ -95,19 +105,17 @@ fn unknown(word: &str) -> Wrong {
     let spellings = || OPTIONS.iter().flat_map(|(spellings, _)| spellings.iter().copied());
     let help = match word {
         "-D" | "--delete" | "-F" | "--flush" | "-X" | "--delete-chain" => {
-            "leave the line out: `netsplit revert` ends a cut, and so does a step with revert = true"
+            "give only the rules that are in force during the fault: `netsplit revert` ends a cut, and so does a step with revert = true"
                 .to_owned()
         }
         "-N" | "--new-chain" | "-R" | "--replace" | "-g" | "--goto" => {
-            "write the rules themselves, with -A INPUT or -A OUTPUT".to_owned()
+            "write the rules that result, with -A INPUT or -A OUTPUT, and give each the conditions of the jumps that lead to it".to_owned()
         }
         "&&" | "||" | ";" | "|" => "give each command as a line of its own".to_owned(),
         _ if !word.starts_with('-') => {
             "write one command, such as iptables -A INPUT -p tcp --dport 5432 -j DROP".to_owned()
         }
-        _ => did_you_mean(word, spellings().filter(|known| known.len() > 2)).unwrap_or_else(|| {
-            "leave it out, with its value; docs/reference/details/iptables.md lists the options that netsplit takes".to_owned()
-        }),
+        _ => did_you_mean(word, spellings().filter(|known| known.len() > 2)).unwrap_or_else(|| SAME_PACKETS.to_owned()),
     };
     wrong(format!("netsplit does not take `{word}` in a line of iptables"), help)
 }
@@ -139,6 +147,7 @@ fn option(word: &str) -> Result<(&'static str, usize, Option<&str>), Wrong> {
 impl Options {
     pub(super) fn read(words: &[&str]) -> Result<Self, Wrong> {
         let (mut all, mut words) = (Vec::<Given>::new(), words.iter().copied().peekable());
+        let mut modules = Vec::new();
         while let Some(first) = words.next() {
             let mut negated = first == "!";
             let word = if negated { words.next().unwrap_or(first) } else { first };
@@ -159,28 +168,36 @@ impl Options {
             if negated && !NEGATABLE.contains(&name) {
                 return Err(wrong(
                     format!("netsplit does not take `!` before `{word}`"),
-                    "leave the `!` out",
+                    "a `!` can stand before the option of a match, except `--mode`, `--every` and `--packet`",
                 ));
             }
             match name {
-                "-m" if !MODULES.contains(&values[0].as_str()) => {
-                    let help = format!("leave it out, with its options; netsplit has {}", MODULES.join(", "));
-                    return Err(wrong(format!("netsplit has no match `{}`", values[0]), help));
+                "-m" => {
+                    modules.push(module(&values[0])?);
+                    continue;
                 }
                 "-t" if values[0] != "filter" => return Err(other_table(&values[0])),
                 "-j" => _ = target(&values[0])?,
-                "-m" | "--comment" | "-v" => continue,
+                "--comment" | "-v" => continue,
                 _ => {}
             }
             if all.iter().any(|earlier| earlier.name == name) {
                 return Err(wrong(
                     format!("the line has `{word}` twice"),
-                    "write it once; addresses and ports can be lists, with commas",
+                    "write it once, with only the values that both allow; for a second `!`, accept these packets in a line before",
                 ));
             }
             all.push(Given { name, negated, values });
         }
-        Ok(Self(all))
+        let options = Self(all);
+        for (module, needed) in modules {
+            if !needed.is_empty() && needed.iter().all(|name| options.get(name).is_none()) {
+                let help =
+                    format!("add {}; iptables refuses the line, too", list_of(needed.iter().copied(), "or"));
+                return Err(wrong(format!("`-m {module}` lacks its option"), help));
+            }
+        }
+        Ok(options)
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&Given> {
@@ -192,6 +209,11 @@ impl Options {
     }
 }
 
+fn module(word: &str) -> Result<(&'static str, &'static [&'static str]), Wrong> {
+    let found = MODULES.into_iter().find(|(name, _)| *name == word);
+    found.ok_or_else(|| wrong(format!("netsplit has no match `{word}`"), SAME_PACKETS))
+}
+
 pub(super) fn target(word: &str) -> Result<Target, Wrong> {
     match word.to_ascii_uppercase().as_str() {
         "ACCEPT" => Ok(Target::Accept),
@@ -201,6 +223,9 @@ pub(super) fn target(word: &str) -> Result<Target, Wrong> {
             format!("netsplit has no target `{word}`"),
             "leave the line out: `netsplit status` shows what each rule hit",
         )),
-        _ => Err(wrong(format!("netsplit has no target `{word}`"), "write -j DROP, -j REJECT or -j ACCEPT")),
+        _ => Err(wrong(
+            format!("netsplit has no target `{word}`"),
+            "netsplit has DROP, REJECT and ACCEPT; in place of a jump to a chain, write its rules, each with the conditions of the jump",
+        )),
     }
 }

@@ -3,7 +3,8 @@
 use super::values::wrong;
 use crate::policy::parse::Wrong;
 
-/// Splits a text at each line break, `;` and `&&` outside its quotes, and leaves its comments out. A `\` at the end of a line continues it.
+/// Splits a text at each line break, `;` and `&&` outside its quotes, and makes each comment an entry that begins with `#`.
+/// A `\` at the end of a line continues it.
 pub(super) fn commands(text: &str) -> Result<Vec<String>, Wrong> {
     let (mut all, mut command) = (Vec::new(), String::new());
     let mut quote = None;
@@ -27,13 +28,15 @@ pub(super) fn commands(text: &str) -> Result<Vec<String>, Wrong> {
                 rest = &rest[1..];
             }
             (None, '#') if command.chars().next_back().is_none_or(char::is_whitespace) => {
-                rest = &rest[rest.find('\n').unwrap_or(rest.len())..];
+                let (comment, later) = rest.split_at(rest.find('\n').unwrap_or(rest.len()));
+                all.push(format!("#{comment}"));
+                rest = later;
             }
             (None, '&' | '|') => {
                 let operator = if rest.starts_with('|') { "||".to_owned() } else { character.to_string() };
                 return Err(wrong(
                     format!("netsplit cannot read the shell's `{operator}`"),
-                    "keep only the commands that add rules, with `;` or `&&` between them",
+                    "keep only the commands that add rules and that the shell would run, with `;` or `&&` between them",
                 ));
             }
             (None, '"' | '\'') => {

@@ -109,7 +109,7 @@ fn lines_become_plain_rules() {
         &[
             "-A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT",
             "-A INPUT -m state --state INVALID -j DROP",
-            "-P INPUT DROP",
+            "-A INPUT -p tcp -j DROP",
         ],
         &[
             "ip6tables -A OUTPUT -p udp -m multiport ! --ports :1023 -m statistic --mode nth --every 3 -j DROP",
@@ -154,10 +154,118 @@ fn anything_else_is_refused_by_its_name() {
         ("-A INPUT -p tcp", "no target"),
         ("-P INPUT REJECT", "`-P`"),
         ("-A INPUT -j ACCEPT", "stop no packet"),
+        ("-A INPUT -m iprange --src-range 10.0.0.9-10.0.0.1 -j DROP", "not a range"),
+        ("-A INPUT -m iprange --src-range 10.0.0.1-fd00::1 -j DROP", "not a range"),
+        ("ip6tables -A INPUT -m iprange --dst-range 10.0.0.1-10.0.0.9 -j DROP", "IPv4 and IPv6"),
+        ("-A INPUT -m iprange -j DROP", "`-m iprange` lacks"),
+        ("-A OUTPUT -m owner -j DROP", "`-m owner` lacks"),
+        ("-A INPUT -m tcp -j DROP", "`-m tcp` lacks"),
     ] {
         let rejected = parse("x", &file(&[line])).expect_err(line);
         let [problem] = rejected.problems() else { panic!("{}", drawn(&rejected)) };
         assert!(problem.message().contains(named) && problem.fix().is_some(), "{}", drawn(&rejected));
+    }
+}
+
+#[test]
+fn a_range_of_addresses_is_a_list_of_prefixes() {
+    for (line, expected) in [
+        (
+            "-A INPUT -m iprange --src-range 192.0.2.10-192.0.2.16",
+            "in any protocol from 192.0.2.10/31,192.0.2.12/30,192.0.2.16:",
+        ),
+        ("-A INPUT -m iprange --src-range 192.0.2.10", "in any protocol from 192.0.2.10:"),
+        ("-A OUTPUT -m iprange --dst-range fd00::1-fd00::3", "out any protocol to fd00::1,fd00::2/127:"),
+        (
+            "-A INPUT -m iprange --dst-range 10.0.0.2-10.0.0.3",
+            "in any protocol from 0.0.0.0/0, own address 10.0.0.2/31:",
+        ),
+        (
+            "-A INPUT -m iprange ! --src-range 10.0.0.2-10.0.0.3",
+            "in any protocol from all of IPv4 but 10.0.0.2/31:",
+        ),
+    ] {
+        let line = format!("{line} -j DROP");
+        let rules = in_words(&planned(&file(&[&line])));
+        assert!(rules.starts_with(expected) && rules.lines().count() == 1, "{line}: {rules}");
+        assert_reads_back(&[&line]);
+    }
+}
+
+#[test]
+fn lines_are_refused_if_they_would_cut_what_iptables_spares() {
+    const ANSWERS: &str = "-A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT";
+    let cases: &[(&[&str], Option<&str>)] = &[
+        (&["-A INPUT -p udp --dport 7000 -m conntrack --ctstate NEW -j DROP"], Some("open UDP flows")),
+        (&["-A INPUT -m state --state NEW -j REJECT"], Some("open UDP flows")),
+        (&["-A INPUT -p udp -m state ! --state ESTABLISHED -j DROP"], Some("open UDP flows")),
+        (&["-A INPUT -m state --state NEW,ESTABLISHED -j DROP"], Some("errors of ICMP")),
+        (&[ANSWERS, "-P INPUT DROP"], Some("open UDP flows")),
+        (&[ANSWERS, "-A INPUT -p udp -j ACCEPT", "-P INPUT DROP"], Some("errors of ICMP")),
+        (
+            &["-A INPUT -m state --state RELATED -j ACCEPT", "-A INPUT -p icmp -j DROP"],
+            Some("errors of ICMP"),
+        ),
+        (&["-A INPUT -m state --state UNTRACKED -j ACCEPT", "-A INPUT -p tcp -j DROP"], Some("UNTRACKED")),
+        (&["-A INPUT -p tcp -m length --length 1400:1500 -j DROP"], Some("large packets")),
+        (&["-A INPUT -m length ! --length 2000: -j DROP"], Some("large packets")),
+        (&["-A INPUT -m length --length 2000: -j ACCEPT", "-P INPUT DROP"], Some("large packets")),
+        (&["-A INPUT -m cgroup --path a -j DROP"], Some("only in OUTPUT")),
+        (&["-A INPUT -p tcp -m state --state NEW -j DROP"], None),
+        (&["-A INPUT -p udp -m state --state NEW,ESTABLISHED -j DROP"], None),
+        (&[ANSWERS, "-A INPUT -p tcp -j DROP"], None),
+        (&[ANSWERS, "-A OUTPUT -j DROP"], None),
+        (&[ANSWERS, "-I INPUT -p udp -j DROP"], None),
+        (&[ANSWERS, "-A INPUT ! -p tcp -j ACCEPT", "-P INPUT DROP"], None),
+        (
+            &[
+                "-A INPUT -p udp --dport 53 -m state --state ESTABLISHED -j ACCEPT",
+                "-A INPUT -p udp --dport 9 -j DROP",
+            ],
+            None,
+        ),
+        (&["-A INPUT -m length --length 1400: -j DROP"], None),
+        (&["-A INPUT -m length --length :1400 -j ACCEPT", "-P INPUT DROP"], None),
+    ];
+    for (lines, refusal) in cases {
+        match (parse("x", &file(lines)), refusal) {
+            (Ok(_), None) => {}
+            (Err(rejected), Some(words)) if rejected.problems()[0].message().contains(words) => {}
+            (met, _) => panic!("{lines:?}: {met:?}"),
+        }
+    }
+}
+
+#[test]
+fn a_line_for_a_cgroup_spares_the_answer_to_a_syn() {
+    let printed = iptables_as_toml(&["-A OUTPUT -m cgroup --path a -j DROP"], false).expect("a good line");
+    assert!(printed.contains("except = [{ tcp_flags = [\"syn\", \"ack\"] }]"), "{printed}");
+}
+
+#[test]
+fn saved_rules_cut_only_the_family_of_their_program() {
+    let dump =
+        |program: &str| format!("# Generated by {program} v1.8.9\n*filter\n:INPUT DROP [0:0]\nCOMMIT\n");
+    for (program, everyone) in [("iptables-save", "0.0.0.0/0"), ("ip6tables-nft-save", "::/0")] {
+        let rules = in_words(&planned(&file(&[&dump(program)])));
+        assert_eq!(rules, format!("in any protocol from {everyone}: drop, also on lo, not if forwarded"));
+    }
+}
+
+#[test]
+fn no_refusal_advises_to_leave_a_condition_out() {
+    for condition in [
+        "-m mac --mac-source 02:00:00:00:00:01",
+        "-f",
+        "-p icmp --icmp-type 8",
+        "-p vrrp",
+        "-d db1",
+        "-p udp -m state --state ESTABLISHED",
+        "-m statistic --mode nth ! --every 3",
+    ] {
+        let rejected = parse("x", &file(&[&format!("-A INPUT {condition} -j DROP")])).expect_err(condition);
+        let fix = rejected.problems()[0].fix().expect("a fix");
+        assert!(!fix.contains("leave") && !fix.contains("or all"), "{condition}: {fix}");
     }
 }
 
@@ -202,15 +310,25 @@ const CONDITIONS: [&[Condition]; 4] = [
         ("-p tcp ! --dport 22", |p| is_tcp(p) && p.ports.0 != 22),
         ("-p tcp ! --syn", |p| p.carries == Carries::TcpEstablished),
         ("-p tcp -m multiport --ports 80", |p| is_tcp(p) && (p.ports.0 == 80 || p.ports.1 == 80)),
-        ("-m state --state NEW", |p| p.carries != Carries::TcpEstablished),
+        ("-p tcp -m state --state NEW", |p| p.carries == Carries::TcpNew),
     ],
     &[
         ("", |_| true),
         ("-4", |p| p.peer.is_ipv4()),
+        ("-m iprange --src-range 10.0.0.3-192.0.2.1", |p| {
+            p.peer.is_ipv4() && p.peer != IpAddr::from([10, 0, 0, 2])
+        }),
+        ("-s 10/8 -m iprange --src-range 10.0.0.3-192.0.2.1", |p| p.peer == IpAddr::from([10, 0, 0, 3])),
+        ("-m iprange ! --src-range 10.0.0.1-10.0.0.3", |p| p.peer == IpAddr::from([192, 0, 2, 1])),
         ("-s 10.0.0.0/8", |p| p.peer.is_ipv4() && p.peer != IpAddr::from([192, 0, 2, 1])),
         ("! -s 10.0.0.2", |p| p.peer.is_ipv4() && p.peer != IpAddr::from([10, 0, 0, 2])),
     ],
-    &[("", |_| true), ("", |_| true), ("! -d 10.0.0.1", |p| p.own == IpAddr::from([10, 0, 0, 9]))],
+    &[
+        ("", |_| true),
+        ("", |_| true),
+        ("! -d 10.0.0.1", |p| p.own == IpAddr::from([10, 0, 0, 9])),
+        ("-m iprange --dst-range 10.0.0.2-10.0.0.9", |p| p.own == IpAddr::from([10, 0, 0, 9])),
+    ],
     &[
         ("", |_| true),
         ("", |_| true),

@@ -6,6 +6,7 @@ use ipnet::IpNet;
 
 use crate::policy::{
     LOOPBACK, Peer, Port, PortRange, Protocol,
+    except::addresses_between,
     narrow::TcpFlags,
     parse::{self, Wrong},
 };
@@ -93,7 +94,7 @@ pub(super) fn protocol(text: &str) -> Result<(Protocol, Option<Family>), Wrong> 
         "icmpv6" | "ipv6-icmp" | "icmp6" | "58" => (Protocol::Icmp, Some(Family::V6)),
         "all" | "0" => (Protocol::Any, None),
         _ => {
-            let help = "write tcp, udp, icmp, icmpv6 or all; a rule with protocol = \"other\" matches all other protocols together";
+            let help = "netsplit tells only tcp, udp, icmp and icmpv6 from the other protocols, so only iptables itself can enforce this line";
             return Err(wrong(format!("netsplit cannot match the protocol `{text}`"), help));
         }
     })
@@ -113,7 +114,7 @@ pub(super) fn peers(text: &str, family: Option<Family>) -> Result<Vec<Peer>, Wro
             Some(Peer::Prefix(prefix)) => prefixes.push(prefix),
             Some(peer) if !named.contains(&peer) => named.push(peer),
             Some(_) => {}
-            None => return Err(wrong("`*` is not an address", "leave the option out for every address")),
+            None => return Err(wrong("`*` is not an address", "write 0/0 for every address")),
         }
     }
     Ok(IpNet::aggregate(&prefixes).into_iter().map(Peer::Prefix).chain(named).collect())
@@ -125,11 +126,25 @@ fn prefix(text: &str) -> Option<IpNet> {
     let missing =
         if address.contains(':') { 0 } else { 3_usize.checked_sub(address.matches('.').count())? };
     let address = format!("{address}{}", ".0".repeat(missing)).parse().ok()?;
-    let prefix = match mask.parse() {
-        Ok(length) => IpNet::new(address, length),
-        Err(_) => IpNet::with_netmask(address, mask.parse().ok()?),
+    let prefix = match number(mask) {
+        Some(length) => IpNet::new(address, length.try_into().ok()?),
+        None => IpNet::with_netmask(address, mask.parse().ok()?),
     };
     Some(prefix.ok()?.trunc())
+}
+
+/// Reads the value of `--src-range`: `FIRST-LAST`, or one address. Returns the family and the addresses.
+pub(super) fn address_range(text: &str) -> Result<(Family, Vec<IpNet>), Wrong> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    let ends = first.parse().ok().zip(last.parse().ok());
+    let prefixes = ends.map_or_default(|(first, last)| addresses_between(first, last));
+    match prefixes.first() {
+        Some(prefix) => Ok((Family::of(prefix), prefixes)),
+        None => Err(wrong(
+            format!("`{text}` is not a range of addresses"),
+            "write two addresses of one family, the lower one first, as in 10.0.0.10-10.0.0.20",
+        )),
+    }
 }
 
 pub(super) fn interface(text: &str) -> Result<Vec<String>, Wrong> {
@@ -137,7 +152,7 @@ pub(super) fn interface(text: &str) -> Result<Vec<String>, Wrong> {
         "+" => Ok(Vec::new()),
         _ if text.ends_with(['+', '*']) => Err(wrong(
             format!("netsplit cannot match the interfaces `{text}`"),
-            "write a line for each interface, with its whole name",
+            "write a line for each interface, with its whole name; in place of a `!`, accept each of them in a line before",
         )),
         _ => Ok(vec![parse::interface(text)?]),
     }
@@ -215,20 +230,4 @@ pub(super) fn tcp_flags(mask: &str, set: &str) -> Result<TcpFlags, Wrong> {
         ));
     }
     Ok(flags)
-}
-
-/// Reads states of connection tracking. Returns whether NEW is among them, and whether ESTABLISHED is.
-pub(super) fn states(text: &str) -> Result<(bool, bool), Wrong> {
-    text.split(',').try_fold((false, false), |(new, established), state| {
-        match state.to_ascii_uppercase().as_str() {
-            "NEW" => Ok((true, established)),
-            "ESTABLISHED" => Ok((new, true)),
-            // netsplit tracks no connections, so no packet has these states.
-            "RELATED" | "INVALID" | "UNTRACKED" => Ok((new, established)),
-            _ => Err(wrong(
-                format!("netsplit cannot match the state `{state}`"),
-                "write NEW, ESTABLISHED, RELATED or INVALID",
-            )),
-        }
-    })
 }

@@ -3,7 +3,7 @@
 mod roles;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{Arc, LazyLock},
     time::{Duration, Instant},
@@ -256,16 +256,45 @@ pub(crate) fn namespace_of(target: &Target) -> Option<NamespaceId> {
     this_machine().call(Request::Identify(target.clone()), TO_THE_END).ok()
 }
 
-/// Asks a target, or Kubernetes, for what a policy needs.
-pub(crate) fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
-    let ask = || agent_on(&[on], None)?.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END);
-    kubernetes::look_up(on, lookup).unwrap_or_else(ask).map_err(|refused| in_a_line(&refused))
+/// Asks targets, or Kubernetes, for what a policy needs. It connects to each host only once.
+pub(crate) struct Asker {
+    /// Whether it may put an agent into a pod to learn its addresses. Such a container stays.
+    enters_pods: bool,
+    agents: BTreeMap<Target, Result<Box<dyn Agent>, String>>,
 }
 
-/// Does the same for a machine that the command need not enter. It gives up early, and puts no agent into a pod.
+impl Asker {
+    pub(crate) fn for_a_cut() -> Self {
+        Self { enters_pods: true, agents: BTreeMap::new() }
+    }
+
+    pub(crate) fn for_a_preview() -> Self {
+        Self { enters_pods: false, agents: BTreeMap::new() }
+    }
+
+    pub(crate) fn ask(&mut self, on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+        if let Some(found) = kubernetes::look_up(on, lookup) {
+            return found.map_err(|refused| in_a_line(&refused));
+        }
+        if on.pod().is_some() && !self.enters_pods && *lookup == Lookup::Addresses {
+            return look_up_in_passing(on, lookup);
+        }
+        // A peer can be down, and the cut does not need it.
+        let connect = || agent_at_guess(on, &mut { GUESS }).map_err(|refused| in_a_line(&refused));
+        let agent = self.agents.entry(on.clone()).or_insert_with(connect).as_ref().map_err(String::clone)?;
+        agent
+            .call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END)
+            .map_err(|refused| in_a_line(&refused))
+    }
+}
+
+/// Asks a machine that the command need not enter. It gives up early, and puts no agent into a pod.
 pub(crate) fn look_up_in_passing(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
-    if on.pod().is_some() {
-        return Err("`apply` asks a pod only with `all_addresses = true`".to_owned());
+    if let Some(pod) = on.pod() {
+        if *lookup != Lookup::Addresses {
+            return Err("netsplit would have to add a container to the pod".to_owned());
+        }
+        return kubernetes::addresses_of_pod(pod).map_err(|refused| in_a_line(&refused));
     }
     let ask =
         || agent_at_guess(on, &mut { GUESS })?.call(Request::LookUp(on.clone(), lookup.clone()), TO_THE_END);

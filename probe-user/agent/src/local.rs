@@ -32,7 +32,7 @@ use netsplit_model::{
     cut::{CutId, CutRehearsal, CutRequest, CutStatus},
     events::{Event, EventSink, OrphanedActions, Reverted, Source, Trouble},
     lock,
-    policy::{Lookup, Plan},
+    policy::{Found, Lookup, Plan},
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, connections, read_ids};
@@ -314,6 +314,10 @@ impl Local {
         match request {
             Request::LookUp(on, Lookup::UsedPorts(protocol)) => {
                 connections::used_ports(&on, protocol).map(|found| Answer::Found(vec![found]))
+            }
+            Request::LookUp(_, Lookup::WayIn) => {
+                let own = cut::own_connections().into_iter();
+                Ok(Answer::Found(own.map(|(client, server)| Found::connection(client, server)).collect()))
             }
             Request::LookUp(on, lookup) => netsplit_host::look_up(&on, &lookup)
                 .map(Answer::Found)

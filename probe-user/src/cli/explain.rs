@@ -17,7 +17,7 @@ use super::{
     planned::{PolicyArgs, in_force, plan_table},
 };
 use crate::{
-    agents::{check_whereabouts, this_machine},
+    agents::{Asker, check_whereabouts, this_machine},
     words::listed,
 };
 use netsplit_model::shell;
@@ -114,7 +114,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let packets = args.packet.iter().map(|text| packet::parse(text)).collect::<Result<Vec<_>, _>>()?;
     let policy = args.policy.policy()?;
     let (cluster, sites) = args.policy.inventory(&policy)?;
-    let (plan, roles) = args.policy.plan(&policy, cluster.as_ref(), &sites)?;
+    let (plan, roles) = args.policy.plan(&policy, cluster.as_ref(), &sites, Asker::for_a_preview())?;
     if packets.is_empty() {
         let by_site = cluster
             .as_ref()

@@ -8,7 +8,7 @@ use super::{
     cluster::{ClusterArgs, report},
     output::say,
 };
-use crate::agents::{located, look_up, look_up_in_passing, refused, roles_of};
+use crate::agents::{Asker, located, look_up_in_passing, refused, roles_of};
 use netsplit_lab::LabError;
 use netsplit_model::{
     agent::{RefusalReason, Refused},
@@ -86,6 +86,7 @@ impl PolicyArgs {
         policy: &Policy,
         cluster: Option<&Inventory>,
         sites: &Sites,
+        mut asker: Asker,
     ) -> miette::Result<(Plan, Roles)> {
         if let Some(why) = cluster.filter(|_| policy.needs_roles()).and_then(Inventory::why_no_roles) {
             miette::bail!(
@@ -98,7 +99,8 @@ impl PolicyArgs {
             _ => Roles::default(),
         };
         let mut roles = roles.with_sites(sites.clone());
-        let plan = resolve_asking(policy, &self.targets(cluster), &mut roles, look_up);
+        let plan =
+            resolve_asking(policy, &self.targets(cluster), &mut roles, |on, lookup| asker.ask(on, lookup));
         roles.unknown_ways().iter().for_each(|doubt| say(doubt));
         plan.map(|plan| (plan, roles)).map_err(|error| {
             self.at_part(error.origin, "cannot be resolved", &error.why(), &error.fix())
@@ -297,7 +299,7 @@ mod tests {
             ("majority a,b", "kind = 'majority'; keep = ['a', 'b']"),
         ] {
             let policy = argued(&format!("--topology {words} --action drop")).expect(words);
-            assert_eq!(policy.topologies, of_file(&format!("{keys}; protocol = 'any'; action = 'drop'")));
+            assert_eq!(policy.topologies, of_file(&format!("{keys}; action = 'drop'")));
             assert_eq!(policy.description, format!("--topology {words} --action drop"));
             assert!(policy.rules.is_empty());
         }
@@ -312,7 +314,9 @@ mod tests {
             ("--action drop --protocol udp", "action = 'drop'; protocol = 'udp'"),
             ("--delay 50ms", "action = 'delay'; delay = '50ms'; protocol = 'any'"),
             ("--pull-cable", "action = 'drop'; pull_cable = true"),
-            ("--action reset --with all_addresses=true", "action = 'reset'; all_addresses = true"),
+            ("--action reset --with all_addresses=true", "action = 'reset'"),
+            ("--action drop --with all_addresses=false", "action = 'drop'; all_addresses = false"),
+            ("--action drop --with must_hit=false", "action = 'drop'; must_hit = false"),
         ] {
             let policy = argued(&format!("--topology ring {options}")).expect(options);
             assert_eq!(policy.topologies, of_file(&format!("kind = 'ring'; {keys}")), "{options}");

@@ -188,34 +188,6 @@ fn every_policy_of_the_project_is_good() {
 }
 
 #[test]
-fn a_topology_that_cuts_only_tcp_says_so() {
-    let folder = tempfile::tempdir().unwrap();
-    let (file, scenario) = (folder.path().join("isolate.toml"), folder.path().join("scenario.toml"));
-    fs::write(&scenario, "title = 't'\nexpect = []\n[[step]]\napply = 'isolate.toml'").unwrap();
-    for (more, is_said) in
-        [("", true), ("protocol = 'tcp'", false), ("protocol = 'any'", false), ("ports = [22]", false)]
-    {
-        fs::write(&file, format!("[[topology]]\nkind = 'isolate'\nnode = 'pg1'\naction = 'drop'\n{more}"))
-            .unwrap();
-        for (verb, file) in [("check", &file), ("check", &scenario), ("explain", &file), ("apply", &file)] {
-            // Without an inventory, the last two end before they do anything.
-            let mut netsplit = Command::new(env!("CARGO_BIN_EXE_netsplit"));
-            netsplit.arg(verb).arg(file).args(if verb == "check" {
-                &[][..]
-            } else {
-                &["--cluster", "/none"]
-            });
-            let said = String::from_utf8(netsplit.output().unwrap().stderr).unwrap();
-            assert_eq!(
-                said.contains("topology 1 cuts only TCP, so ping and VRRP pass"),
-                is_said,
-                "{verb} {more}: {said}"
-            );
-        }
-    }
-}
-
-#[test]
 fn isolate_says_that_other_hosts_still_reach_the_node() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("isolate.toml");

@@ -134,9 +134,11 @@ fn rules_that_match_only_some_packets_are_reported() {
     );
     let packet = |length| format!("tcp 10.88.0.12:1 > 10.88.0.11:2 ack len {length} in");
     let output = files.explain(&["--packet", &packet(900), "--packet", &packet(2500)]).data();
-    for words in
-        ["passes this time", "it may be hit: in tcp from 10.88.0.12, packets longer than 1000", ": dropped"]
-    {
+    for words in [
+        "passes this time",
+        "it may be hit: in any protocol from 10.88.0.12, packets longer than 1000",
+        ": dropped",
+    ] {
         assert!(output.contains(words), "{words}: {output}");
     }
     assert!(files.explain(&[]).data().contains("drop (packets longer than 1000 bytes)"));

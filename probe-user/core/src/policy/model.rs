@@ -26,18 +26,13 @@ pub struct Policy {
 impl Policy {
     /// Returns a line for each topology that cuts less than its author may expect.
     pub fn notices(&self) -> impl Iterator<Item = String> {
-        self.topologies.iter().flat_map(|topology| {
+        self.topologies.iter().filter_map(|topology| {
             let part = self.part(topology.terms.origin);
-            let only_tcp = topology.is_tcp_by_default.then(|| {
-                format!("{part} cuts only TCP, so ping and VRRP pass; write protocol = \"any\" to cut all traffic, or \"tcp\"")
-            });
-            let still_reached = topology.shape.still_reached().map(|(node, from)| {
-                format!(
-                    "{part} cuts {node} only from {from}, so other hosts, such as those of applications, still reach it; a rule without \
-                     `peers` cuts it from all"
-                )
-            });
-            only_tcp.into_iter().chain(still_reached)
+            let (node, from) = topology.shape.still_reached()?;
+            Some(format!(
+                "{part} cuts {node} only from {from}, so other hosts, such as those of applications, still reach it; a rule without \
+                 `peers` cuts it from all"
+            ))
         })
     }
 

@@ -18,6 +18,7 @@ mod survey;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod way_in;
 mod written;
 
 pub use error::ResolveError;

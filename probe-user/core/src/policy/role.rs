@@ -88,7 +88,8 @@ pub enum Role {
     /// Only as a peer: the host of a site's client.
     #[doc(hidden)]
     ClientOf(Word),
-    /// Only as a peer: all further addresses of the machines among the other peers. A file says `all_addresses = true`.
+    /// Only as a peer: all further addresses of the machines among the other peers. A topology has them, and so does a rule
+    /// with `all_addresses = true`.
     #[doc(hidden)]
     FurtherAddresses,
 }

@@ -48,7 +48,7 @@ macro_rules! terms {
             /// Returns the rule with its place in the policy, if all its terms could be read.
             pub(super) fn rule(self, origin: usize) -> Result<Rule, Reported> {
                 let terms = Terms { origin, $($name: <$type as Term>::plain(self.$name?.value)),+ };
-                Ok(Rule { node: self.node?.value, terms, may_be_idle: false })
+                Ok(Rule::new(self.node?.value, terms))
             }
         }
 
@@ -95,7 +95,8 @@ terms! {
 
     /// The transport protocol of the packets.
     protocol: Protocol,
-    "The transport protocol of the packets. The default is `tcp`.";
+    "The transport protocol of the packets. The default is `tcp` in a rule. In a topology it is `any`, unless ports, the action or another \
+     key mean TCP.";
 
     /// The node's own ports. An empty list means every port.
     #[schemars(with = "Vec<PortRange>")]
@@ -180,9 +181,16 @@ pub struct Rule {
     pub terms: Terms<Peer, Port>,
     /// Whether it says `must_hit = false`: a run is valid although the rule, or one of its ports, meets no traffic.
     pub may_be_idle: bool,
+    /// Whether it says `all_addresses = false`: its author means to leave the further addresses of its peers open.
+    pub spares_further_addresses: bool,
 }
 
 impl Rule {
+    /// Returns a rule that says neither `must_hit` nor `all_addresses`.
+    pub(super) fn new(node: Role, terms: Terms<Peer, Port>) -> Self {
+        Self { node, terms, may_be_idle: false, spares_further_addresses: false }
+    }
+
     /// Returns the number of tables that these rules come from. A table with lines of iptables can make several rules.
     pub(super) fn tables(rules: &[Self]) -> usize {
         rules.last().map_or(0, |rule| rule.terms.origin + 1)

@@ -10,7 +10,7 @@ use super::{
 };
 use netsplit_model::{
     agent::Refused,
-    cluster::Target,
+    cluster::{Pod, Target},
     policy::{Found, Lookup},
 };
 
@@ -27,6 +27,13 @@ pub fn look_up(on: &Target, lookup: &Lookup) -> Option<Result<Vec<Found>, Refuse
         }
         _ => None,
     }
+}
+
+/// Returns the addresses that Kubernetes has given to a pod. It does not know those that the pod has added itself.
+pub fn addresses_of_pod(pod: &Pod) -> Result<Vec<Found>, Refused> {
+    let object: Option<Value> = Kubectl::of(pod).get(&["pod", &pod.name])?;
+    let given = |pod: &Value| Found::at(addresses(entries(&pod["status"]["podIPs"]).map(|it| &it["ip"])));
+    Ok(object.iter().map(given).collect())
 }
 
 fn addresses<'v>(texts: impl Iterator<Item = &'v Value>) -> Vec<IpAddr> {

@@ -24,7 +24,7 @@ pub use container::{lacks_ebpf, lacks_watcher};
 pub use kubectl::Kubectl;
 pub use log::PodLogs;
 pub(crate) use log::inspect_logs;
-pub use lookup::look_up;
+pub use lookup::{addresses_of_pod, look_up};
 pub use objects::{ContainerPort, ContainerSpec, ContainerStatus, Metadata, PodObject, PodSpec, PodStatus};
 pub use options::PodOptions;
 pub(crate) use start::{is_same_pod, start};

@@ -131,7 +131,7 @@ fn within(item: &mut Item, path: &[Segment], value: &Value) -> usize {
 pub(super) fn spell_out(file: &mut Table, path: &[Segment]) {
     let is_key = |segment: &Segment, keys: &[&str]| matches!(segment, Segment::Key(key) if keys.contains(&key.as_str()));
     let is_beside_lines =
-        path.last().is_some_and(|last| is_key(last, &["node", "iptables", "close_sockets"]));
+        path.last().is_some_and(|last| is_key(last, &["node", "iptables", "close_sockets", "must_hit"]));
     if is_beside_lines || !path.iter().any(|segment| is_key(segment, &["rule"])) {
         return;
     }
@@ -161,6 +161,9 @@ fn rules_of_lines(table: &Table) -> Option<Vec<Table>> {
     let mut rules: Vec<Table> = policy.get("rule")?.as_array_of_tables()?.iter().cloned().collect();
     for rule in &mut rules {
         rule.insert("node", table.get("node")?.clone());
+        if let Some(must_hit) = table.get("must_hit") {
+            rule.insert("must_hit", must_hit.clone());
+        }
     }
     Some(rules)
 }

@@ -182,7 +182,7 @@ proptest! {
 fn programs_get_the_same_matrix() {
     let cluster = cluster(2);
     let plan = plan(
-        "[[topology]]\nkind = \"edge\"\nbetween = [\"pg1\", \"pg2\"]\naction = \"drop\"",
+        "[[topology]]\nkind = \"edge\"\nbetween = [\"pg1\", \"pg2\"]\nprotocol = \"tcp\"\naction = \"drop\"",
         Some(&cluster),
     );
     let parties = parties(&plan, Some(&cluster));

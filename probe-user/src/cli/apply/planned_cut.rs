@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Args;
 use crate::{
-    agents::{agent_on, check_whereabouts, look_up_in_passing, refused},
+    agents::{Asker, agent_on, check_whereabouts, look_up_in_passing, refused},
     cli::{output::say, planned::in_force},
     listening::typos_of,
 };
@@ -31,7 +31,8 @@ impl<'a> PlannedCut<'a> {
     /// Resolves the policy. Fails if it does not fit into the tables of the eBPF programs.
     pub(super) fn new(args: &'a Args, policy: &'a Policy) -> miette::Result<Self> {
         let (cluster, sites) = args.policy.inventory(policy)?;
-        let (plan, roles) = args.policy.plan(policy, cluster.as_ref(), &sites)?;
+        let asker = if args.dry_run { Asker::for_a_preview() } else { Asker::for_a_cut() };
+        let (plan, roles) = args.policy.plan(policy, cluster.as_ref(), &sites, asker)?;
         // nft has no such tables.
         if args.backend != BackendChoice::Nft
             && let Some((why, fix)) = too_large(&[policy], cluster.as_ref())

@@ -58,6 +58,18 @@ fn an_edge_is_cut_in_both_directions_and_a_one_way_cut_in_one() {
 }
 
 #[test]
+fn a_topology_also_cuts_the_further_addresses_of_its_nodes() {
+    let pair = Pair::new();
+    let _server = Server::start(&pair.node_target(), 5432);
+    let by_ipv6 = || new_connection(&pair.peer_target(), SocketAddr::new(Pair::V6, 5432));
+    for (key, expected) in [("", Met::Silence), ("all_addresses = false", Met::Answer)] {
+        let id = apply(&pair, &format!("kind = 'isolate'\nnode = 'one'\naction = 'drop'\n{key}"));
+        assert_eq!(by_ipv6(), expected, "{key}");
+        revert(&id);
+    }
+}
+
+#[test]
 fn plain_hosts_are_partitioned_without_a_file_written_by_hand() {
     let pair = Pair::new();
     let (one, two) = (pair.node_target(), pair.peer_target());

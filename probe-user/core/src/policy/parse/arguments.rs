@@ -10,11 +10,12 @@ use fault::Fault;
 use super::{
     address, except, lines, port, rule, shadow,
     term::{ReadList, ReadValue},
+    topology,
     word::{self, At, Wrong},
 };
 use crate::policy::{
-    Action, Direction, Flows, Narrowing, Policy, Protocol, RejectWith, Role, Rule, SparedInterfaces,
-    Topology, terms::Draft,
+    Action, Direction, Flows, Narrowing, Policy, Protocol, Role, Rule, SparedInterfaces, Topology,
+    terms::Draft,
 };
 use netsplit_text::document::{Problem, Problems, Rejected, Span};
 
@@ -33,7 +34,8 @@ pub struct RuleOptions {
     ])]
     iptables: Vec<String>,
     /// Partition the nodes of --cluster: `edge a b`, `isolate a`, `split a b,c`, `one-way a b,c` (from a to these), `bridge a b c` (only b
-    /// reaches both sides), `ring`, or `majority a` (with a in it). It cuts every protocol, unless ports or another option mean TCP
+    /// reaches both sides), `ring`, or `majority a` (with a in it). It cuts all addresses of the nodes, and every protocol
+    /// unless ports or another option mean TCP
     #[arg(long, value_names = ["KIND", "NODES"], num_args = 1.., action = clap::ArgAction::Set, help_heading = HEADING,
         conflicts_with_all = ["iptables", "peers", "addresses", "direction"])]
     topology: Vec<String>,
@@ -106,15 +108,6 @@ impl RuleOptions {
         !self.topology.is_empty()
     }
 
-    /// Returns whether the options are a topology for all traffic. Ports mean TCP, and so does an action that cannot have every protocol.
-    fn is_partition(&self) -> bool {
-        let has_ports = !self.ports.is_empty() || !self.peer_ports.is_empty();
-        let answer = self.reject_with.as_deref().and_then(|kind| except::reject_with(kind).ok());
-        let needs_tcp = matches!(self.action, Some(Action::Reset | Action::Corrupt))
-            || answer == Some(RejectWith::TcpReset);
-        self.is_topology() && !has_ports && !needs_tcp
-    }
-
     fn policy_of_lines(&self) -> Result<Policy, Rejected> {
         let problems = Problems::default();
         let mut all = Line { text: String::new(), problems: &problems };
@@ -139,7 +132,7 @@ impl RuleOptions {
             match shape.clone() {
                 Some(shape) => {
                     let Rule { terms, may_be_idle, .. } = rule;
-                    policy.topologies.push(Topology { shape, terms, is_tcp_by_default: false, may_be_idle });
+                    policy.topologies.push(Topology { shape, terms, may_be_idle });
                 }
                 None => policy.rules.push(rule),
             }
@@ -186,8 +179,11 @@ impl RuleOptions {
         let mut rule = draft.rule(origin);
         if let Ok(rule) = &mut rule {
             rule.may_be_idle = may_be_idle;
+            rule.spares_further_addresses = all_addresses == Some(false);
             shadow::check(&[((0, line.len()).into(), rule.clone())], &problems);
-            if all_addresses && (self.is_topology() || !rule.terms.peers.is_empty()) {
+            // A rule without peers has every address already.
+            let names_machines = self.is_topology() || !rule.terms.peers.is_empty();
+            if names_machines && all_addresses.unwrap_or(self.is_topology()) {
                 rule.terms.add_all_addresses();
             }
         }
@@ -206,7 +202,7 @@ impl RuleOptions {
             named = named.or(Some(line.word(&option, " ")));
         }
         let action = action.map(|value| At { value, span: named.unwrap_or(nowhere()) });
-        let is_whole_link = (self.action.is_none() || self.is_partition())
+        let is_whole_link = self.action.is_none()
             && action.is_some()
             && self.flows.is_none()
             && narrowing.tcp_only().is_none();
@@ -241,6 +237,9 @@ impl RuleOptions {
                 )
             }),
         };
+        if self.is_topology() && self.protocol.is_none() {
+            topology::cover_every_protocol(&mut draft);
+        }
         // Problems with `delay` point at `--with`.
         if let (Ok(delay), Ok(with)) = (&mut draft.delay, &draft.narrowing) {
             delay.span = with.span;

@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, path::Path};
 
-use super::{ALL_ADDRESSES, Term, lines, rule, shadow, term::located, topology, word, word::At};
+use super::{lines, rule, shadow, term::located, topology, word, word::At};
 use crate::policy::{Policy, Role, Rule, Topology, terms::Draft};
 use netsplit_text::document::{self, LoadError, Problem, Rejected, Reported, Span, Table, Value};
 
@@ -108,14 +108,15 @@ fn one_rule(origin: usize, table: Table<'_>) -> Result<Vec<(Span, Rule)>, Report
         return lines::rules(origin, node, &value, table);
     }
     let draft = Draft::read(node, &table);
-    let all_addresses = bool::read(&table, ALL_ADDRESSES);
+    let all_addresses = rule::all_addresses(&table);
     let may_be_idle = rule::may_be_idle(&table);
     table.finish();
     rule::check(&draft, problems);
     let mut rule = draft.rule(origin)?;
     rule.may_be_idle = may_be_idle?;
+    rule.spares_further_addresses = all_addresses? == Some(false);
     // A rule without peers has every address already.
-    if all_addresses?.value && !rule.terms.peers.is_empty() {
+    if all_addresses? == Some(true) && !rule.terms.peers.is_empty() {
         rule.terms.add_all_addresses();
     }
     Ok(vec![(span, rule)])

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use ipnet::IpNet;
 
-use super::{MUST_HIT, cable, term::ReadList, word::At};
+use super::{ALL_ADDRESSES, MUST_HIT, cable, term::ReadList, word::At};
 use crate::policy::{
     Action, Flows, LOOPBACK, Peer, Protocol, RejectWith, Role, except::EVERY_INTERFACE, terms::Draft,
 };
@@ -16,6 +16,11 @@ pub(super) fn may_be_idle(table: &Table<'_>) -> Result<bool, Reported> {
         Some(value) => Ok(!value.boolean()?),
         None => Ok(false),
     }
+}
+
+/// Reads `all_addresses`. Its default differs between rules and topologies.
+pub(super) fn all_addresses(table: &Table<'_>) -> Result<Option<bool>, Reported> {
+    table.optional(ALL_ADDRESSES).map(|value| value.boolean()).transpose()
 }
 
 /// Reports every contradiction within one rule.

@@ -156,7 +156,7 @@ fn groups(least: usize, most: Option<usize>) -> Value {
 
 fn all_addresses() -> Key {
     let about = "Whether the cut covers all addresses that its machines have when it begins, such as those of IPv6 and of a second interface. \
-                 By default, it covers only those in the inventory.";
+                 With `false`, it covers only those in the inventory. The default is `true` in a topology, and `false` in a rule.";
     Key::optional(ALL_ADDRESSES, flag(about))
 }
 

@@ -39,7 +39,7 @@ fn omitted_keys_have_defaults() {
         loopback: false,
         interfaces: vec![],
     };
-    let rules = vec![Rule { node: Role::Leader, terms, may_be_idle: false }];
+    let rules = vec![Rule::new(Role::Leader, terms)];
     assert_eq!(policy, Policy { description: "small".into(), rules, topologies: vec![] });
 }
 
@@ -90,7 +90,7 @@ fn every_key_of_a_rule_is_read() {
         loopback: true,
         interfaces: vec!["eth0".into(), "lo".into()],
     };
-    let rules = vec![Rule { node: Role::Name("pg1".into()), terms, may_be_idle: false }];
+    let rules = vec![Rule::new(Role::Name("pg1".into()), terms)];
     assert_eq!(
         parse("x", text).expect("a good policy"),
         Policy { description: "all of it".into(), rules, topologies: vec![] }

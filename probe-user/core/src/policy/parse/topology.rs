@@ -1,12 +1,13 @@
 //! Reads a `[[topology]]`: its shape and its members. Its other terms are read like those of a rule.
 
 use super::{
-    super::Action,
-    ALL_ADDRESSES, rule,
-    term::{ReadList, ReadValue, Term, located},
+    rule,
+    term::{ReadList, ReadValue, located},
     word::{self, At, Wrong},
 };
-use crate::policy::{Member, Peer, Role, Shape, ShapeKind, Topology, terms::Draft};
+use crate::policy::{
+    Action, Flows, Member, Peer, Protocol, RejectWith, Role, Shape, ShapeKind, Topology, terms::Draft,
+};
 use netsplit_text::document::{Problem, Problems, Reported, Table, Value, list_of};
 
 /// The terms that a topology cannot have, because its shape decides them for each edge.
@@ -29,19 +30,37 @@ fn one_topology(origin: usize, table: Table<'_>) -> Result<Topology, Reported> {
     let kind = kind?;
     let table = table.named(called(kind)).without(ENDS);
     let shape = shape(&table, kind);
-    let draft = Draft::read(Ok(At { value: Role::All, span: table.span() }), &table);
-    let all_addresses = bool::read(&table, ALL_ADDRESSES);
+    let mut draft = Draft::read(Ok(At { value: Role::All, span: table.span() }), &table);
+    if !table.has("protocol") {
+        cover_every_protocol(&mut draft);
+    }
+    let all_addresses = rule::all_addresses(&table);
     let may_be_idle = rule::may_be_idle(&table);
-    let names_traffic =
-        ["protocol", "ports", "peer_ports", "flows", "tcp_flags"].iter().any(|key| table.has(key));
     table.finish();
     rule::check(&draft, problems);
     let mut terms = draft.rule(origin)?.terms;
-    if all_addresses?.value {
+    if all_addresses?.unwrap_or(true) {
         terms.add_all_addresses();
     }
-    let is_tcp_by_default = !names_traffic && terms.action != Action::Reset && !terms.narrowing.pulls_cable();
-    Ok(Topology { is_tcp_by_default, terms, shape: shape?, may_be_idle: may_be_idle? })
+    Ok(Topology { terms, shape: shape?, may_be_idle: may_be_idle? })
+}
+
+/// Makes a topology that names no protocol cut all of them, unless another term means TCP.
+pub(super) fn cover_every_protocol(draft: &mut Draft) {
+    if !means_tcp(draft)
+        && let Ok(protocol) = &mut draft.protocol
+    {
+        protocol.value = Protocol::Any;
+    }
+}
+
+/// Returns whether a topology has ports, or a term that not every protocol can have.
+fn means_tcp(draft: &Draft) -> bool {
+    [&draft.ports, &draft.peer_ports].into_iter().flatten().any(|ports| !ports.value.is_empty())
+        || draft.action.as_ref().is_ok_and(|action| matches!(action.value, Action::Reset | Action::Corrupt))
+        || draft.reject_with.as_ref().is_ok_and(|kind| kind.value == Some(RejectWith::TcpReset))
+        || draft.flows.as_ref().is_ok_and(|flows| flows.value != Flows::All)
+        || draft.narrowing.as_ref().is_ok_and(|narrowing| narrowing.value.tcp_only().is_some())
 }
 
 fn called(kind: ShapeKind) -> &'static str {

@@ -10,11 +10,13 @@ use ipnet::IpNet;
 use super::{AddressSurvey, Found, Lookup, Targets, Why, resolve_asking};
 use crate::{
     cluster::{Inventory, Node, Target},
-    policy::{Peer, Plan, Policy, Port, Role, Roles, Terms},
+    policy::{
+        LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, Role, Roles, Terms, addresses_without,
+    },
 };
 
 impl Terms<Peer, Port> {
-    /// Returns whether the rule has `all_addresses = true`.
+    /// Returns whether the rule covers all addresses of its machines.
     pub(in crate::policy) fn has_all_addresses(&self) -> bool {
         self.peers.contains(&Peer::Node(Role::FurtherAddresses))
     }
@@ -27,6 +29,18 @@ impl Terms<Peer, Port> {
 }
 
 impl Roles {
+    /// Returns all addresses that a host has named. There are none if it gave no answer.
+    pub(super) fn held_addresses(&self, host: &Target) -> Result<Vec<IpAddr>, Why> {
+        let found = self.answer(host, Lookup::Addresses)?.and_then(|answer| answer.as_deref().ok());
+        Ok(found.into_iter().flatten().flat_map(|found| found.addresses.clone()).collect())
+    }
+
+    /// Returns the hosts that did not name their addresses, each with the reason.
+    #[doc(hidden)]
+    pub fn hosts_with_unknown_addresses(&self) -> impl Iterator<Item = (&Target, &String)> {
+        self.failures(&Lookup::Addresses)
+    }
+
     /// Returns the addresses of a host that are its own, as seen from the target `own`. There are none if the host gave no answer.
     ///
     /// Many hosts have the same address on a bridge for containers. A cut of it would hit the wrong host.
@@ -36,12 +50,8 @@ impl Roles {
         own: &Target,
         cluster: &Inventory,
     ) -> Result<Vec<IpAddr>, Why> {
-        let held = |on| -> Result<Vec<IpAddr>, Why> {
-            let found = self.answer(on, Lookup::Addresses)?.and_then(|answer| answer.as_deref().ok());
-            Ok(found.into_iter().flatten().flat_map(|found| found.addresses.clone()).collect())
-        };
-        let mut addresses = held(host)?;
-        let mut taken = held(own)?;
+        let mut addresses = self.held_addresses(host)?;
+        let mut taken = self.held_addresses(own)?;
         taken.extend(cluster.machines().into_iter().flat_map(Node::addresses));
         let is_protected = |address: &IpAddr| {
             cluster.protect.iter().any(|it| it.port.is_none() && it.addresses.contains(address))
@@ -66,20 +76,35 @@ impl Roles {
         let mut plan = plan.clone();
         let Some(cluster) = cluster.map(Inventory::with_lab_machines) else { return plan };
         for node in &mut plan.nodes {
-            for rule in &mut node.rules {
-                let named = cluster
-                    .machines()
-                    .into_iter()
-                    .filter(|it| rule.peers.iter().any(|peer| peer.contains(&it.address)));
-                let further: Vec<_> = named
-                    .flat_map(|it| {
-                        self.further_addresses(&it.transport, &node.target, &cluster).unwrap_or_default()
-                    })
-                    .collect();
-                rule.peers.retain(|peer| further.iter().all(|address| IpNet::from(*address) != *peer));
+            let further: Vec<_> =
+                node.rules.iter().map(|rule| self.further_peers(node, rule, &cluster)).collect();
+            for (rule, further) in node.rules.iter_mut().zip(further) {
+                if further.is_empty() || rule.peers.is_empty() {
+                    continue;
+                }
+                rule.peers.retain(|peer| !addresses_without(&[*peer], &further).is_empty());
+                // An exception can leave a part with only further addresses. It keeps its place, and matches no packet.
+                if rule.peers.is_empty() {
+                    (rule.peers, rule.loopback, rule.interfaces) = (LOOPBACK.to_vec(), false, Vec::new());
+                }
             }
         }
         plan
+    }
+
+    /// Returns the further addresses of the machines that some part of this rule cuts from the node.
+    fn further_peers(&self, node: &NodePlan, rule: &PlannedRule, cluster: &Inventory) -> Vec<IpNet> {
+        let parts = node.rules.iter().filter(|part| part.origin == rule.origin);
+        let peers: Vec<_> = parts.flat_map(|part| &part.peers).collect();
+        let mut further = Vec::new();
+        for machine in cluster.machines() {
+            if peers.iter().any(|peer| peer.contains(&machine.address)) {
+                further.extend(
+                    self.further_addresses(&machine.transport, &node.target, cluster).unwrap_or_default(),
+                );
+            }
+        }
+        further.into_iter().map(IpNet::from).collect()
     }
 
     /// Asks the machines that a plan cuts from each other for their addresses.
@@ -137,16 +162,13 @@ impl Roles {
     }
 }
 
-/// Returns the policy with `all_addresses = true` in each topology, and in each rule that names peers.
+/// Returns the policy with `all_addresses = true` in each rule that names peers, and does not have that key.
 fn with_all_addresses(policy: &Policy) -> Policy {
     let mut policy = policy.clone();
     for rule in &mut policy.rules {
-        if !rule.terms.peers.is_empty() {
+        if !rule.terms.peers.is_empty() && !rule.spares_further_addresses {
             rule.terms.add_all_addresses();
         }
-    }
-    for topology in &mut policy.topologies {
-        topology.terms.add_all_addresses();
     }
     policy
 }

@@ -43,6 +43,9 @@ pub enum Lookup {
     /// The DNS servers on other hosts that the target's programs ask.
     #[doc(hidden)]
     DnsServers,
+    /// The SSH connections by which netsplit has entered the target's host.
+    #[doc(hidden)]
+    WayIn,
 }
 
 /// One entry of an answer.
@@ -53,7 +56,7 @@ pub struct Found {
     pub addresses: Vec<IpAddr>,
     pub ports: Vec<u16>,
     pub id: Option<u64>,
-    /// The addresses to which a Service leads now.
+    /// The addresses to which a Service leads now, or the server of a connection.
     pub leads_to: Vec<IpAddr>,
 }
 

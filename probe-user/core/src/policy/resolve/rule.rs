@@ -78,6 +78,7 @@ fn plan(on_target: &OnTarget<'_>, peers: Vec<IpNet>, with_rule: &[&Node]) -> Res
     planned.except = on_target.with_probed_ports()?;
     on_target.add_other_ssh_ports(&mut planned.except);
     planned.except.0.extend(on_target.ways_back()?);
+    planned.except.0.extend(on_target.ssh_on_further_addresses(&planned.peers)?);
     Ok(planned)
 }
 

@@ -8,7 +8,10 @@ use crate::{
 
 /// Each host has the address of a bridge for containers. `db3` also has IPv6.
 #[expect(clippy::unnecessary_wraps, reason = "a look-up can fail")]
-fn held(on: &Target, _: &Lookup) -> Result<Vec<Found>, String> {
+fn held(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
+    if *lookup == Lookup::WayIn {
+        return Ok(Vec::new());
+    }
     let own: &[&str] = match on.to_string().as_str() {
         "ssh:app1" => &["10.1.0.9"],
         "ssh:db3" => &["10.2.0.1", "fd00::3", "fe80::3"],
@@ -59,8 +62,7 @@ fn a_site_has_its_machines_and_the_host_of_its_client() {
 
 #[test]
 fn an_isolated_site_loses_every_other_machine() {
-    let planned =
-        planned("[[topology]]\nkind = 'isolate'\nnode = '@other-site'\nall_addresses = true", "db1");
+    let planned = planned("[[topology]]\nkind = 'isolate'\nnode = '@other-site'", "db1");
     let of_others = ["db1", "db2", "e1"].map(|name| format!("{name} in 10.2.0.1,fd00::3,fe80::3"));
     let [db1, db2, e1] = of_others;
     assert_eq!(
@@ -76,6 +78,7 @@ fn further_addresses_are_named_or_cut() {
         "the cut leaves addresses open: db3 also has fd00::3. `all_addresses = true` cuts them, too";
     assert_eq!(planned(rule, "db1"), format!("db1 in 10.2.0.1; {warning}"));
     assert_eq!(planned(&format!("{rule}\nall_addresses = true"), "db1"), "db1 in 10.2.0.1,fd00::3,fe80::3");
+    assert_eq!(planned(&format!("{rule}\nall_addresses = false"), "db1"), "db1 in 10.2.0.1");
     assert_eq!(planned("[[rule]]\nnode = 'db1'\npeers = ['10.2.0.1']", "db1"), "db1 in 10.2.0.1");
     assert_eq!(planned("[[rule]]\nnode = 'db1'\nall_addresses = true", "db1"), "db1 in ");
 }

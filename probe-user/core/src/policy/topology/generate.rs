@@ -57,13 +57,11 @@ impl Topology {
             peers.extend(self.terms.loopback.then(|| hearer.peer()));
             if !peers.is_empty() {
                 let terms = Terms { direction: Direction::In, peers, ..self.terms.clone() };
-                arriving.push(Rule { node: Role::Name(node.clone()), terms, may_be_idle: self.may_be_idle });
+                arriving.push(Rule::new(Role::Name(node.clone()), terms));
             }
         }
-        let leaving = leaving.into_iter().map(|(node, deaf)| Rule {
-            node: Role::Name(node),
-            may_be_idle: self.may_be_idle,
-            terms: Terms {
+        let leaving = leaving.into_iter().map(|(node, deaf)| {
+            let terms = Terms {
                 direction: Direction::Out,
                 peers: deaf.iter().map(ResolvedMember::peer).collect(),
                 // Seen from the sending node, the receiver's own ports are the peer's.
@@ -72,7 +70,8 @@ impl Topology {
                 except: self.terms.except.at_the_other_end(),
                 loopback: false,
                 ..self.terms.clone()
-            },
+            };
+            Rule::new(Role::Name(node), terms)
         });
         let mut all: Vec<_> = arriving.into_iter().chain(leaving).collect();
         for rule in all.iter_mut().filter(|_| self.terms.has_all_addresses()) {

@@ -13,8 +13,6 @@ pub struct Topology {
     /// The terms for the packets that are cut. `direction` and `peers` have no meaning here, because each edge has its own.
     /// `ports` are the ports of the receiver, `peer_ports` those of the sender.
     pub terms: Terms<Peer, Port>,
-    /// Whether its author may take it for a cut of all traffic, although it cuts only TCP: it names no protocol, and nothing that belongs to one.
-    pub is_tcp_by_default: bool,
     /// Whether it says `must_hit = false`: a run is valid although the topology, or one of its ports, meets no traffic.
     pub may_be_idle: bool,
 }

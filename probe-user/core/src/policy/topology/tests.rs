@@ -112,7 +112,8 @@ fn the_sender_refuses_a_packet_if_its_own_rule_would_stop_the_answer() {
         (EDGE, "action = 'reset'", by_sender),
         (EDGE, "action = 'reject'; protocol = 'any'", by_sender),
         (EDGE, "action = 'reject'; reject_with = 'tcp-reset'", by_sender),
-        (EDGE, "action = 'reject'", by_receiver),
+        (EDGE, "action = 'reject'", by_sender),
+        (EDGE, "action = 'reject'; protocol = 'tcp'", by_receiver),
         (EDGE, "action = 'reset'; except = { peers = ['10.9.9.9'] }", by_receiver),
         (EDGE, "action = 'reset'; ports = [5432]", by_receiver),
         (EDGE, "action = 'reset'; flows = 'new'", by_receiver),
@@ -121,6 +122,48 @@ fn the_sender_refuses_a_packet_if_its_own_rule_would_stop_the_answer() {
     ] {
         let text = format!("[[topology]]; {shape}; {terms}").replace("; ", "\n");
         assert_eq!(outline(&plan_of(&policy(&text), Some(&cluster(3))).unwrap()), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_topology_cuts_every_protocol_unless_a_term_means_tcp() {
+    for (terms, protocol) in [
+        ("action = 'drop'", Protocol::Any),
+        ("action = 'reject'", Protocol::Any),
+        ("action = 'delay'; delay = '10ms'", Protocol::Any),
+        ("action = 'drop'; probability = 0.5; except = { ports = [22] }", Protocol::Any),
+        ("action = 'drop'; protocol = 'udp'", Protocol::Udp),
+        ("action = 'drop'; ports = [5432]", Protocol::Tcp),
+        ("action = 'drop'; peer_ports = [5432]", Protocol::Tcp),
+        ("action = 'drop'; flows = 'new'", Protocol::Tcp),
+        ("action = 'drop'; only_open = true", Protocol::Tcp),
+        ("action = 'reset'", Protocol::Tcp),
+        ("action = 'corrupt'", Protocol::Tcp),
+        ("action = 'reject'; reject_with = 'tcp-reset'", Protocol::Tcp),
+    ] {
+        let text = format!("[[topology]]; kind = 'ring'; {terms}").replace("; ", "\n");
+        assert_eq!(policy(&text).topologies[0].terms.protocol, protocol, "{terms}");
+    }
+}
+
+#[test]
+fn a_rule_or_a_topology_can_say_that_it_may_be_idle() {
+    let parts = [
+        "[[rule]]; node = 'pg1'; ports = [1]; action = 'drop'",
+        "[[rule]]; node = 'pg1'; iptables = '-A INPUT -p tcp --dport 2 -j DROP'",
+        "[[topology]]; kind = 'isolate'; node = 'pg1'; action = 'drop'",
+    ];
+    let cluster = cluster(3);
+    let targets = Targets { cluster: Some(&cluster), local: Target::Local };
+    for (key, may_be_idle) in [("", false), ("must_hit = true", false), ("must_hit = false", true)] {
+        let policy = policy(&parts.map(|part| format!("{part}; {key}")).join("; ").replace("; ", "\n"));
+        let plan = plan_of(&policy, Some(&cluster)).expect("a plan");
+        let written = policy.as_written(&plan, &targets, &Roles::default());
+        assert_eq!(
+            written.iter().map(|rule| rule.may_be_idle).collect::<Vec<_>>(),
+            [may_be_idle; 3],
+            "{key}"
+        );
     }
 }
 
@@ -359,10 +402,7 @@ fn members(groups: &[usize], group: usize) -> Vec<Member> {
 fn with(shape: Shape, loopback: bool) -> Policy {
     let text = format!("[[rule]]\nnode = \"*\"\naction = \"drop\"\nloopback = {loopback}");
     let terms = policy(&text).rules.remove(0).terms;
-    Policy {
-        topologies: vec![Topology { shape, terms, is_tcp_by_default: false, may_be_idle: false }],
-        ..Policy::default()
-    }
+    Policy { topologies: vec![Topology { shape, terms, may_be_idle: false }], ..Policy::default() }
 }
 
 /// Returns whether the first node's plan keeps it from hearing the second.

@@ -1,7 +1,7 @@
 //! Reads what the options of a rule do to packets: `--with`, and its short forms such as `--delay`.
 
 use super::{
-    super::{ALL_ADDRESSES, rule, term::Term},
+    super::{rule, term::Term},
     RuleOptions,
 };
 use crate::policy::{Action, Delay, Exceptions, Narrowing, narrow::Probability};
@@ -14,7 +14,8 @@ pub(super) struct Fault {
     pub(super) narrowing: Narrowing,
     pub(super) delay: Option<Delay>,
     pub(super) except: Exceptions,
-    pub(super) all_addresses: bool,
+    /// `None` if it is not given.
+    pub(super) all_addresses: Option<bool>,
     pub(super) may_be_idle: bool,
 }
 
@@ -72,7 +73,7 @@ impl RuleOptions {
             let narrowing = Narrowing::read(&table);
             let delay = Delay::read_keys(&table).map(|read| read.map(|(delay, _)| delay));
             let except = Exceptions::read(&table, "except");
-            let all_addresses = bool::read(&table, ALL_ADDRESSES);
+            let all_addresses = rule::all_addresses(&table);
             let may_be_idle = rule::may_be_idle(&table);
             table.finish();
             let (narrowing, delay) = (narrowing?, delay?);
@@ -82,7 +83,7 @@ impl RuleOptions {
                 narrowing,
                 delay,
                 except: except?.value,
-                all_addresses: all_addresses?.value,
+                all_addresses: all_addresses?,
                 may_be_idle: may_be_idle?,
             })
         })

@@ -18,7 +18,9 @@ fn world(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
         }
         Lookup::Services(Some(_)) => vec![service("queue", 104, &[])],
         Lookup::Held if on.to_string().ends_with("n2") => vec![Found::at([ip(2), ip(50)])],
-        Lookup::Held | Lookup::Addresses | Lookup::UsedPorts(_) | Lookup::DnsServers => Vec::new(),
+        Lookup::Held | Lookup::Addresses | Lookup::UsedPorts(_) | Lookup::DnsServers | Lookup::WayIn => {
+            Vec::new()
+        }
         Lookup::Host(name) if name == "backup.example.com" => {
             vec![Found::at([ip(60), "fd00::60".parse().unwrap()])]
         }

@@ -14,7 +14,6 @@ pub mod cli;
 mod client;
 mod discover;
 mod error;
-mod listening;
 mod paths;
 mod pool;
 mod tune;

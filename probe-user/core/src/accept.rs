@@ -1,13 +1,15 @@
 //! What is acceptable: the `[accept]` table of a scenario, a suite or an inventory.
 //!
 //! An expectation predicts what the cluster does. A limit says what the operator accepts. A run passes only if both hold.
-//! Without a table, no acknowledged write and no logical slot may be lost, two nodes may never be writable at the same time, the cluster must
-//! recover, and an outage may last for any time.
+//! Without a table, no acknowledged write of any client may be lost or stored twice, no node may diverge, no logical slot may be lost, two
+//! nodes may never be writable at the same time, the cluster must recover, and an outage may last for any time.
 
 mod limit;
 
 #[doc(hidden)]
 pub use limit::{ANY, Limit};
+
+use limit::Subject;
 
 use std::{fmt, str::FromStr, time::Duration};
 
@@ -17,7 +19,8 @@ use serde::{Deserialize, Serialize};
 
 use netsplit_text::document::{NoSpan, Problem, Reported, Scalar, Value, any_time_span};
 
-/// The limits for an acceptable result. If a limit is missing, the next table decides. The order is: scenario, suite, inventory, default.
+/// The limits for an acceptable result. The strictest one of the scenario, the suite and the inventory counts. For `recovery`, and for limits
+/// on writes that nobody makes, the first of these counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
@@ -33,7 +36,7 @@ pub struct Accept {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split_brain: Option<TimeLimit>,
     /// The largest acceptable number of lost acknowledged writes of all clients, those beside the nodes included, or `any`. The default is
-    /// `any`, if no table sets it.
+    /// the limit of `lost_writes`, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_writes_anywhere: Option<CountLimit>,
     /// The largest acceptable age of what a client reads, such as `5s`, or `any`. The default is `any`, if no table sets it.
@@ -62,10 +65,13 @@ pub struct Accept {
     /// The longest acceptable sum of a client's outages, such as `1m`, or `any`. The default is `any`, if no table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total_outage: Option<TimeLimit>,
-    /// The largest acceptable number of writes of all clients that are stored more than once, or `any`. The default is `any`, if no table
+    /// The largest acceptable number of writes of all clients that are stored more than once, or `any`. The default is 0, if no table
     /// sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_twice: Option<CountLimit>,
+    /// The largest acceptable number of writes that only some nodes have after the recovery, or `any`. The default is 0, if no table sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diverged: Option<CountLimit>,
     /// The largest acceptable number of writes of all clients that are stored although they failed, or `any`. The default is `any`, if no
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,9 +93,16 @@ pub struct Accept {
     /// table sets it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort: Option<bool>,
-    /// The reason for the limits. Required if they accept lost writes, lost slots or two writable nodes.
+    /// The reason for the limits. Required if they accept lost or doubled writes, lost slots, nodes that have diverged, or two writable nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
+}
+
+/// Whether a run has clients that write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Writers {
+    Some,
+    None,
 }
 
 /// The longest acceptable time: a time span such as `30s`, or `any` for no limit.
@@ -141,6 +154,7 @@ impl Accept {
         let (outages, total_outage) = (number("outages"), span("total_outage"));
         let (stored_twice, failed_but_stored) = (number("stored_twice"), number("failed_but_stored"));
         let (lost_slots, stranded) = (number("lost_slots"), span("stranded"));
+        let diverged = number("diverged");
         let (unreplicated, read_outage) = (span("unreplicated"), span("read_outage"));
         let stranded_optional = table.optional("stranded_optional").map(|value| value.boolean()).transpose();
         let because = table.optional("because").map(|value| value.text()).transpose();
@@ -161,6 +175,7 @@ impl Accept {
             outages: outages?,
             total_outage: total_outage?,
             stored_twice: stored_twice?,
+            diverged: diverged?,
             failed_but_stored: failed_but_stored?,
             lost_slots: lost_slots?,
             stranded: stranded?,
@@ -176,10 +191,19 @@ impl Accept {
         }
     }
 
-    /// Returns what is wrong with the table as a whole, and the fix.
+    /// Returns what is wrong with the table as a whole, and the fix. A stored file can lack the reason for other limits, so only a run asks
+    /// for that.
     pub fn mistake(&self) -> Option<(&'static str, &'static str)> {
-        let silent = self.because.as_deref().is_none_or(str::is_empty);
-        (silent && self.looser_than_default().next().is_some()).then_some((NO_REASON, REASON))
+        let main = [Limit::LOST_WRITES.key, Limit::SPLIT_BRAIN.key, Limit::LOST_SLOTS.key];
+        self.without_a_reason().iter().any(|key| main.contains(key)).then_some((NO_REASON, REASON))
+    }
+
+    /// Returns the keys that accept harm, if the table gives no reason.
+    pub fn without_a_reason(&self) -> Vec<&'static str> {
+        if self.because.as_deref().is_some_and(|because| !because.is_empty()) {
+            return Vec::new();
+        }
+        self.looser_than_default().map(|limit| limit.key).collect()
     }
 
     fn looser_than_default(&self) -> impl Iterator<Item = &Limit> {
@@ -189,11 +213,36 @@ impl Accept {
     /// Returns these limits, and those of `outer` where this table has no limit.
     #[must_use]
     pub fn or(&self, outer: &Self) -> Self {
-        let mut reasons = Vec::from_iter(self.because.as_deref());
-        if outer.looser_than_default().any(|limit| limit.set_in(self).is_none()) {
+        self.merged(outer, |_| false)
+    }
+
+    /// Returns the stricter limits of two tables. This table decides `recovery`, and the limits on writes if there are no `writers`.
+    #[must_use]
+    pub fn strictest(&self, outer: &Self, writers: Writers) -> Self {
+        self.merged(outer, |limit| {
+            let competes = match limit.subject {
+                Subject::Writes => writers == Writers::Some,
+                Subject::Cluster => true,
+                Subject::Recovery => false,
+            };
+            competes && limit.set_in(outer).is_some_and(|most| Some(most) < limit.set_in(self))
+        })
+    }
+
+    /// Takes each limit from `outer` that this table lacks, or for which `is_overridden` says so. The reasons follow their limits.
+    fn merged(&self, outer: &Self, is_overridden: impl Fn(Limit) -> bool) -> Self {
+        let is_of_outer = |limit: Limit| limit.set_in(self).is_none() || is_overridden(limit);
+        let mut reasons = Vec::new();
+        let mut own_harm = self.looser_than_default().peekable();
+        if own_harm.peek().is_none() || own_harm.any(|limit| !is_of_outer(*limit)) {
+            reasons.extend(self.because.as_deref());
+        }
+        if outer.looser_than_default().any(|limit| is_of_outer(*limit)) {
             reasons.extend(outer.because.as_deref());
         }
-        Self { because: (!reasons.is_empty()).then(|| reasons.join(" ")), ..limit::merged(self, outer) }
+        reasons.dedup();
+        let because = (!reasons.is_empty()).then(|| reasons.join(" "));
+        Self { because, ..limit::merged(self, outer, is_of_outer) }
     }
 
     /// Returns whether no limit is named.
@@ -213,7 +262,7 @@ impl Accept {
 
     /// Returns the largest acceptable number of lost writes of all clients; `None` for any.
     pub fn lost_writes_anywhere(&self) -> Option<f64> {
-        Limit::LOST_WRITES_ANYWHERE.in_force(self)
+        self.lost_writes_anywhere.map_or(self.lost_writes(), CountLimit::number)
     }
 
     /// Returns the largest acceptable age of a read in seconds; `None` for any.
@@ -377,15 +426,40 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_table_that_names_a_limit_decides_it() {
-        let scenario = accept("split_brain = 'any'\nbecause = 'Patroni hangs.'").unwrap();
-        let suite = accept("outage = '30s'\nsplit_brain = '5s'\nbecause = 'Short ones heal.'").unwrap();
+    fn the_strictest_written_limit_counts() {
+        let scenario =
+            accept("outage = 'any'\nsplit_brain = 'any'\nrecovery = '9m'\nbecause = 'Patroni hangs.'")
+                .unwrap();
         let inventory =
-            accept("outage = '1m'\nlost_writes = 2\nbecause = 'Replication is asynchronous.'").unwrap();
-        let all = scenario.or(&suite).or(&inventory);
-        assert_eq!(limits(&all), [Some(30.0), Some(2.0), None]);
-        assert_eq!(all.because.as_deref(), Some("Patroni hangs. Replication is asynchronous."));
-        assert_eq!(scenario.or(&Accept::default()), scenario);
+            accept("outage = '1m'\nlost_writes = 2\nsplit_brain = '0s'\nrecovery = '1m'\nbecause = 'Async.'")
+                .unwrap();
+        let all = scenario.strictest(&inventory, Writers::Some);
+        assert_eq!(limits(&all), [Some(60.0), Some(2.0), Some(0.0)]);
+        assert_eq!((all.recovery, all.because.as_deref()), (scenario.recovery, Some("Async.")));
+        assert_eq!(limits(&inventory.strictest(&scenario, Writers::Some)), limits(&all));
+        assert_eq!(limits(&scenario.strictest(&inventory, Writers::None)), [None, Some(2.0), Some(0.0)]);
+        assert_eq!(scenario.strictest(&Accept::default(), Writers::Some), scenario);
+
+        let as_defaults = scenario.or(&inventory);
+        assert_eq!(limits(&as_defaults), [None, Some(2.0), None]);
+        assert_eq!(as_defaults.because.as_deref(), Some("Patroni hangs. Async."));
+    }
+
+    #[test]
+    fn the_limit_of_lost_writes_is_for_all_clients_unless_they_have_their_own() {
+        for (text, most) in [
+            ("", Some(0.0)),
+            ("lost_writes = 5", Some(5.0)),
+            ("lost_writes = 'any'", None),
+            ("lost_writes_anywhere = 'any'", None),
+            ("lost_writes = 5\nlost_writes_anywhere = 9", Some(9.0)),
+        ] {
+            assert_eq!(
+                accept(&format!("{text}\nbecause = 'x'")).unwrap().lost_writes_anywhere(),
+                most,
+                "{text}"
+            );
+        }
     }
 
     #[test]

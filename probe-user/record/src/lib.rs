@@ -10,6 +10,7 @@
 //! 4. The whole run: `transitions`, `history`.
 //! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`, `pair`, `released`.
 
+mod acknowledged;
 mod claims;
 mod clients;
 mod copies;

@@ -1,14 +1,41 @@
 //! Finds the times in which more than one node would have accepted a write.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use crate::{Coverage, TwoPrimaries, checkpoint, copies::times_apart};
+use crate::{
+    Coverage, RESOLUTION, TwoPrimaries, acknowledged::times_of_two_writers, checkpoint, copies::times_apart,
+};
 use netsplit_model::{
     clock::BootInstant,
     events::{Checkpoint, Event, EventKind, InsideState, NodeRole, Watched, Writable},
 };
 
 impl TwoPrimaries {
+    fn length(&self) -> Duration {
+        self.seen_until.since(self.begin)
+    }
+
+    fn touches(&self, other: &Self) -> bool {
+        self.begin <= other.seen_until && other.begin <= self.seen_until
+    }
+
+    /// Returns the parts of this time that lie in none of the others.
+    fn without(&self, others: &[Self]) -> Vec<Self> {
+        let mut others: Vec<_> = others.iter().filter(|other| other.touches(self)).collect();
+        others.sort_by_key(|other| other.begin);
+        let (mut parts, mut begin) = (Vec::new(), self.begin);
+        for other in others {
+            if begin < other.begin {
+                parts.push(Self { begin, end: Some(other.begin), seen_until: other.begin, ..self.clone() });
+            }
+            begin = begin.max(other.seen_until);
+        }
+        if begin < self.seen_until {
+            parts.push(Self { begin, ..self.clone() });
+        }
+        parts
+    }
+
     /// Returns the part of this time that was seen, if the event ends it. After a gap, a node reports late that it is no longer writable.
     pub(crate) fn seen_part(self, event: &Event, coverage: &Coverage) -> Option<Self> {
         let nodes: Vec<_> = self.nodes.iter().cloned().map(Watched::Node).collect();
@@ -25,20 +52,35 @@ impl TwoPrimaries {
 /// `events` must be in order.
 pub fn two_primaries(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {
     let mut all = by_roles(events)?;
-    all.extend(only_by_rows(events));
+    all.extend(only_by_writes(events));
     all.sort_by_key(|window| window.begin);
     Some(all)
 }
 
-/// Returns the times that the rows of the nodes show, and their roles do not. A server that says itself whether it is writable has none.
-pub(crate) fn only_by_rows(events: &[&Event]) -> Vec<TwoPrimaries> {
+/// Returns the times that the clients' writes show, and the nodes' roles do not: two nodes acknowledged writes, or the writes of peers never
+/// reached each other. A server that says itself whether it is writable has none.
+pub(crate) fn only_by_writes(events: &[&Event]) -> Vec<TwoPrimaries> {
     if !events.iter().any(|event| event.kind() == EventKind::Writable) {
         return Vec::new();
     }
-    let mut apart = times_apart(events);
-    let known = if apart.is_empty() { Vec::new() } else { by_roles(events).unwrap_or_default() };
-    apart.retain(|one| known.iter().all(|it| it.seen_until < one.begin || one.seen_until < it.begin));
-    apart
+    let (acknowledged, apart) = (times_of_two_writers(events), times_apart(events));
+    if acknowledged.is_empty() && apart.is_empty() {
+        return Vec::new();
+    }
+    let mut known = by_roles(events).unwrap_or_default();
+    let of_roles = known.len();
+    for window in acknowledged {
+        // A role follows a moment after the writes, so the edges of a known time differ a little.
+        let parts = window.without(&known);
+        let is_new = parts == [window];
+        known.extend(parts.into_iter().filter(|part| is_new || part.length() >= RESOLUTION));
+    }
+    for window in apart {
+        if !known.iter().any(|other| other.touches(&window)) {
+            known.push(window);
+        }
+    }
+    known.split_off(of_roles)
 }
 
 fn by_roles(events: &[&Event]) -> Option<Vec<TwoPrimaries>> {

@@ -119,11 +119,15 @@ impl Story {
             store: String::new(),
             lab: None,
             hosts: BTreeMap::new(),
-            default_limits: None,
             nodes: NODES.map(str::to_owned).into(),
             accept: None,
         };
         self.tell(at, "", Source::Scenario, environment)
+    }
+
+    /// Gives the story the revision of a new record, and so today's defaults.
+    pub fn of_today(self) -> Self {
+        self.tell(0.0, "", Source::Scenario, netsplit_model::events::Revision::CURRENT)
     }
 
     /// Changes what the environment says of Patroni.

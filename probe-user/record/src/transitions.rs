@@ -31,7 +31,7 @@ use std::{
 use crate::{
     AddressHolders, Coverage, MarkedTwice, Outage, PrimaryMark, RESOLUTION, Transition, TransitionKind,
     Unseen, View, Write, app,
-    primaries::{Holders, only_by_rows},
+    primaries::{Holders, only_by_writes},
     watched_by,
     writes::Pace,
     zero::{in_order, milliseconds, zero},
@@ -213,10 +213,10 @@ impl Follower {
         }
     }
 
-    /// Adds the split brains that only the rows of the nodes show.
+    /// Adds the split brains that only the clients' writes show.
     fn add_times_apart(&mut self, ordered: &[&Event]) {
         self.source.clear();
-        for window in only_by_rows(ordered) {
+        for window in only_by_writes(ordered) {
             let (nodes, lasted) = (window.nodes.join(" and "), window.seen_until.since(window.begin));
             self.push(window.begin, "cluster", TransitionKind::TwoPrimariesBegin, None, Some(nodes.clone()));
             if let Some(end) = window.end {

@@ -16,6 +16,7 @@ use netsplit_judge::{
     record::{Accepted, Warning},
     verdict::{FIRST_RESULT, RunResult, RunVerdict, figures::accepted_because},
 };
+use netsplit_model::consequence::Consequence;
 
 /// A shorter pause of writes is not divided.
 const SHORTEST_S: f64 = 1.0;
@@ -297,10 +298,16 @@ fn of_expectations(result: &RunResult) -> Vec<(Tone, String)> {
     lines
 }
 
-/// Leaves out the cuts of other commands, because those have lines with their times.
+/// Leaves out the cuts of other commands, because those have lines with their times. The reason of an invalid run has its first grave warning.
 fn warnings(result: &RunResult) -> Vec<(Tone, String)> {
-    let warnings =
-        result.assessment().warnings().iter().filter(|warning| !matches!(warning, Warning::OtherCut { .. }));
+    let mut warnings: Vec<_> = result.figures.warnings.iter().collect();
+    warnings.retain(|warning| !matches!(warning, Warning::OtherCut { .. }));
+    if result.verdict == RunVerdict::Invalid
+        && let Some(reason) =
+            warnings.iter().position(|warning| warning.consequence() == Consequence::Invalid)
+    {
+        warnings.remove(reason);
+    }
     warnings_in_words(warnings).into_iter().map(|sentence| (Tone::Change, sentence)).collect()
 }
 

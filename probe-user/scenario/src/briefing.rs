@@ -61,7 +61,7 @@ pub struct BriefAction {
 impl Briefing {
     /// Goes through the steps with today's roles.
     pub fn of(prepared: &PreparedScenario, cluster: &Inventory, roles: &Roles) -> Self {
-        let prepared = &prepared.clone().accepting(&cluster.accept);
+        let prepared = &prepared.limited_on(cluster);
         let scenario = prepared.scenario();
         let roles = &roles_at_first_step(roles);
         let scope = Scope::of(cluster);

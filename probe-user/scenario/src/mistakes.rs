@@ -30,6 +30,26 @@ impl PreparedScenario {
         all.extend(refused.map(|mistake| Impossible { why: mistake.why, fix: mistake.fix }));
         all.extend(self.overflow(cluster));
         all.extend(self.wrong_spans(cluster));
+        all.extend(self.harm_without_a_reason(cluster));
+        all
+    }
+
+    /// Finds the tables `[accept]` that allow harm, and do not say why.
+    fn harm_without_a_reason(&self, cluster: Option<&Inventory>) -> Vec<Impossible> {
+        let mut tables = vec![("inventory", cluster.map(|cluster| &cluster.accept))];
+        if self.made_from().is_none() {
+            tables
+                .extend([("suite", Some(self.outer_limits())), ("scenario", Some(&self.scenario().accept))]);
+        }
+        let mut all = Vec::new();
+        for (file, table) in tables {
+            if let Some(key) = table.and_then(|table| table.without_a_reason().first().copied()) {
+                all.push(Impossible {
+                    why: format!("`{key}` in `[accept]` of the {file} allows harm without a reason"),
+                    fix: "add because = \"…\", or remove that key".to_owned(),
+                });
+            }
+        }
         all
     }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use crate::{ApplyStep, CutSource, Scenario, Step, StepKind};
 use netsplit_model::{
-    accept::Accept,
+    accept::{Accept, Writers},
     cluster::{Inventory, Server},
     document::LoadError,
     policy::Policy,
@@ -25,6 +25,8 @@ pub struct UnusablePolicy {
 pub struct PreparedScenario {
     scenario: Scenario,
     made_from: Option<String>,
+    /// The limits of its suite, or of the search that has made it.
+    outer_limits: Accept,
     /// One entry for each step; `None` if the step applies no policy.
     pub policies: Vec<Option<Policy>>,
 }
@@ -48,7 +50,7 @@ impl PreparedScenario {
             _ => Ok(None),
         };
         let policies = scenario.steps.iter().map(policy).collect::<Result<_, _>>()?;
-        Ok(Self { scenario, made_from: None, policies })
+        Ok(Self { scenario, made_from: None, outer_limits: Accept::default(), policies })
     }
 
     /// Notes that netsplit has made the scenario from this file, such as a policy.
@@ -64,11 +66,33 @@ impl PreparedScenario {
         self.made_from.as_deref()
     }
 
-    /// Adds these limits where the scenario has none.
+    /// Adds the limits of its suite.
     #[must_use]
     pub fn accepting(mut self, accept: &Accept) -> Self {
-        self.scenario.accept = self.scenario.accept.or(accept);
+        self.outer_limits = accept.clone();
         self
+    }
+
+    pub fn outer_limits(&self) -> &Accept {
+        &self.outer_limits
+    }
+
+    /// Returns the limits by which a run on this cluster is judged.
+    pub fn limits_on(&self, cluster: &Inventory) -> Accept {
+        let writers = if cluster.why_no_client().is_none() { Writers::Some } else { Writers::None };
+        let own = self.scenario.accept.strictest(&self.outer_limits, writers);
+        // netsplit has made the limits of such a scenario from those of the inventory.
+        if self.made_from.is_some() {
+            own.or(&cluster.accept)
+        } else {
+            own.strictest(&cluster.accept, writers)
+        }
+    }
+
+    /// Returns a copy whose scenario has the limits that count on this cluster.
+    pub(crate) fn limited_on(&self, cluster: &Inventory) -> Self {
+        let scenario = Scenario { accept: self.limits_on(cluster), ..self.scenario.clone() };
+        Self { scenario, ..self.clone() }
     }
 
     /// Returns the policies of the steps that are for this cluster.

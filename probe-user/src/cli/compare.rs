@@ -29,7 +29,6 @@ use netsplit_judge::{
         self, Comparison, ComparisonSettings, Factor, Variant, check_factors, variants, variants_of_text,
     },
     crew::{CrewListener, CrewNotice, LabWork, about},
-    scenario::PreparedScenario,
     suite::Suite,
     verdict::RunVerdict,
 };
@@ -263,7 +262,8 @@ fn plan(args: &Args) -> miette::Result<(ComparisonSettings, Vec<Variant>)> {
 
 fn variants_of_suite(suite: &Suite, factors: &[Factor]) -> miette::Result<Vec<Variant>> {
     let mut all = Vec::new();
-    for scenario in suite.scenarios().map(PreparedScenario::scenario) {
+    for in_suite in suite.scenarios() {
+        let scenario = in_suite.scenario();
         let (id, file) = (&scenario.id, Path::new(scenario.file.as_deref().unwrap_or_default()));
         let of_one = variants(file, factors)
             .wrap_err_with(|| format!("`{id}` cannot be compared; `--only` chooses other scenarios"))?;
@@ -271,7 +271,7 @@ fn variants_of_suite(suite: &Suite, factors: &[Factor]) -> miette::Result<Vec<Va
             levels: [levels, vec![id.clone()]].concat(),
             name: format!("{id}-{name}"),
             // The folder's `suite.toml` can have limits.
-            prepared: prepared.accepting(&scenario.accept),
+            prepared: prepared.accepting(in_suite.outer_limits()),
             backend,
         }));
     }

@@ -10,7 +10,17 @@ pub struct Limit {
     pub name: &'static str,
     /// The value if no table sets one.
     pub default: f64,
+    pub(super) subject: Subject,
     field: Field,
+}
+
+/// What a limit is about.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Subject {
+    /// It needs clients that write.
+    Writes,
+    Cluster,
+    Recovery,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -23,17 +33,17 @@ enum Field {
 pub const ANY: f64 = f64::INFINITY;
 
 macro_rules! limits {
-    ($($limit:ident: $field:ident($key:ident), $name:literal, $default:expr;)*) => {
+    ($($limit:ident: $field:ident($key:ident), $name:literal, $default:expr, $subject:ident;)*) => {
         impl Limit {
             $(pub const $limit: Self =
-                Self { key: stringify!($key), name: $name, default: $default, field: Field::$field(|table| table.$key) };)*
+                Self { key: stringify!($key), name: $name, default: $default, subject: Subject::$subject, field: Field::$field(|table| table.$key) };)*
             pub const ALL: &[Self] = &[$(Self::$limit),*];
         }
 
-        /// Returns each limit of `inner`, or else that of `outer`. A field without a row does not compile.
-        pub(super) fn merged(inner: &Accept, outer: &Accept) -> Accept {
+        /// Returns each limit of `inner`, or that of `outer` if `is_of_outer` says so. A field without a row does not compile.
+        pub(super) fn merged(inner: &Accept, outer: &Accept, is_of_outer: impl Fn(Limit) -> bool) -> Accept {
             Accept {
-                $($key: inner.$key.or(outer.$key),)*
+                $($key: if is_of_outer(Limit::$limit) { outer.$key } else { inner.$key },)*
                 stranded_optional: inner.stranded_optional.or(outer.stranded_optional),
                 abort: inner.abort.or(outer.abort),
                 because: None,
@@ -43,22 +53,24 @@ macro_rules! limits {
 }
 
 limits! {
-    OUTAGE: Time(outage), "outage (RTO)", ANY;
-    LOST_WRITES: Count(lost_writes), "lost writes (RPO)", 0.0;
-    SPLIT_BRAIN: Time(split_brain), "split brain", 0.0;
-    LOST_WRITES_ANYWHERE: Count(lost_writes_anywhere), "lost writes of all clients", ANY;
-    STALE_READS: Time(stale_reads), "age of reads", ANY;
+    OUTAGE: Time(outage), "outage (RTO)", ANY, Writes;
+    LOST_WRITES: Count(lost_writes), "lost writes (RPO)", 0.0, Writes;
+    SPLIT_BRAIN: Time(split_brain), "split brain", 0.0, Cluster;
+    // Without a limit, `Accept::lost_writes_anywhere` takes that of `lost_writes`.
+    LOST_WRITES_ANYWHERE: Count(lost_writes_anywhere), "lost writes of all clients", 0.0, Writes;
+    STALE_READS: Time(stale_reads), "age of reads", ANY, Writes;
     // Without a limit, `Accept::recovery` says how long a run waits.
-    RECOVERY: Time(recovery), "recovery", ANY;
-    LATENCY: Time(latency), "latency", ANY;
-    OUTAGES: Count(outages), "number of outages", ANY;
-    TOTAL_OUTAGE: Time(total_outage), "sum of outages", ANY;
-    STORED_TWICE: Count(stored_twice), "writes stored twice", ANY;
-    FAILED_BUT_STORED: Count(failed_but_stored), "failed writes stored", ANY;
-    LOST_SLOTS: Count(lost_slots), "lost logical slots", 0.0;
-    STRANDED: Time(stranded), "a partial outage", ANY;
-    UNREPLICATED: Time(unreplicated), "writes without a standby", ANY;
-    READ_OUTAGE: Time(read_outage), "outage of reads", ANY;
+    RECOVERY: Time(recovery), "recovery", ANY, Recovery;
+    LATENCY: Time(latency), "latency", ANY, Writes;
+    OUTAGES: Count(outages), "number of outages", ANY, Writes;
+    TOTAL_OUTAGE: Time(total_outage), "sum of outages", ANY, Writes;
+    STORED_TWICE: Count(stored_twice), "writes stored twice", 0.0, Writes;
+    DIVERGED: Count(diverged), "writes on only some nodes", 0.0, Writes;
+    FAILED_BUT_STORED: Count(failed_but_stored), "failed writes stored", ANY, Writes;
+    LOST_SLOTS: Count(lost_slots), "lost logical slots", 0.0, Cluster;
+    STRANDED: Time(stranded), "a partial outage", ANY, Writes;
+    UNREPLICATED: Time(unreplicated), "writes without a standby", ANY, Writes;
+    READ_OUTAGE: Time(read_outage), "outage of reads", ANY, Writes;
 }
 
 impl Limit {

@@ -73,7 +73,7 @@ pub struct ClientPlan {
 pub enum Counts {
     /// The client always counts.
     Always,
-    /// The client writes to one node alone. Its lost writes count if `[accept]` has `lost_writes_anywhere`. It has no outage.
+    /// The client writes to one node alone. Its lost writes count unless `lost_writes_anywhere` is `any`. It has no outage.
     WithLostWritesAnywhere,
     /// The client counts if `[accept]` has `stale_reads`.
     WithStaleReads,

@@ -49,17 +49,11 @@ pub struct Environment {
     /// The acceptable limits when the run began. They combine those of the scenario, its suite and the inventory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept: Option<Accept>,
-    /// The revision of the default limits under which the run was made. Revision 1 has added `lost_slots = 0`. Missing before that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub default_limits: Option<u32>,
 }
 
 impl Payload for Environment {}
 
 impl Environment {
-    /// The revision of the default limits that new runs have.
-    pub const DEFAULT_LIMITS: u32 = 1;
-
     /// Returns how long a failover may take.
     pub fn failover(&self) -> Duration {
         self.described_failover().unwrap_or_else(|| self.timings.failover())

@@ -80,11 +80,12 @@ impl StepMark {
 pub struct Revision {
     /// From 1 on, `member-back` waits until the nodes are listed as serving again, the standbys have caught up, and reads are answered.
     /// From 2 on, `traffic` comes within a second of the first packets of each peer and port.
+    /// From 3 on, the default limits cover all clients, doubled writes and lost slots, and warnings can decide the verdict.
     pub number: u32,
 }
 
 impl Revision {
-    pub const CURRENT: Self = Self { number: 2 };
+    pub const CURRENT: Self = Self { number: 3 };
 }
 
 impl Payload for Revision {}

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{DeclaredKind, ServerSpec, SystemKind, Word};
 use crate::{
-    accept::{Accept, Any, CountLimit, TimeLimit},
+    accept::Accept,
     clients::{DeclaredClient, Patience},
     cluster::{Inventory, Sites},
 };
@@ -342,22 +342,5 @@ impl Inventory {
     /// Returns why the nodes' roles cannot be known, or `None` if they can.
     pub fn why_no_roles(&self) -> Option<&'static str> {
         self.system_facts()?.why_no_roles()
-    }
-}
-
-impl Accept {
-    /// Returns the limits for a system on which netsplit cannot measure every figure. Such a figure has a limit only if a table names it.
-    #[must_use]
-    pub fn on(&self, system: Option<&SystemFacts>) -> Self {
-        let any_if = |why: fn(&SystemFacts) -> Option<&'static str>| system.and_then(why).is_some();
-        Self {
-            lost_writes: self
-                .lost_writes
-                .or(any_if(SystemFacts::why_unread).then_some(CountLimit::Any(Any::Any))),
-            split_brain: self
-                .split_brain
-                .or(any_if(SystemFacts::why_not_seen_writable).then_some(TimeLimit::Any)),
-            ..self.clone()
-        }
     }
 }

@@ -95,6 +95,9 @@ pub struct WrittenEntry {
     /// Whether a node of the rule uses this port in another role than it had when the cut began.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_of_another_role: bool,
+    /// Whether it is a port's number on which no machine of the cluster listened when the cut began.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_server: bool,
 }
 
 /// A list of a rule.
@@ -120,6 +123,7 @@ impl WrittenEntry {
             peers: Vec::new(),
             is_single: false,
             is_of_another_role: false,
+            has_no_server: false,
         }
     }
 

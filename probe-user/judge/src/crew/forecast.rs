@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use netsplit_model::cluster::Inventory;
+use netsplit_model::{accept::Accept, cluster::Inventory};
 use netsplit_scenario::{Scenario, Scope, StepKind};
 
 /// The assumed part of its timeout that a waiting step takes, before there are measurements. Timeouts are generous.
@@ -76,13 +76,13 @@ impl Forecast {
 }
 
 /// Guesses how long a scenario's steps will take on this cluster: fixed waits in full, and a part of all other timeouts.
-pub(super) fn guess(scenario: &Scenario, cluster: &Inventory) -> Duration {
+pub(super) fn guess(scenario: &Scenario, limits: &Accept, cluster: &Inventory) -> Duration {
     let mut sum = Duration::ZERO;
     let setup = cluster.setup();
     for step in scenario.steps.iter().filter(|step| step.is_for(&setup)) {
         // A cut cannot have lasted longer than all before it.
         let scope = Scope { cut: Some(sum), ..Scope::of(cluster) };
-        let bound = step.longest(&scope, &scenario.accept.or(&cluster.accept)).unwrap_or_default();
+        let bound = step.longest(&scope, limits).unwrap_or_default();
         let certain = matches!(step.kind, StepKind::Wait(_));
         // A very long timeout, such as that of a reboot, says nothing about the usual time.
         let usual = bound.mul_f64(PART).min(cluster.detection());
@@ -141,17 +141,20 @@ mod tests {
         let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
         let cluster = Inventory::parse(INVENTORY, "inventory.toml").expect("a good inventory");
         // 3 s, a tenth of 40 s, and a tenth of 7 s + 10 s.
-        assert_eq!(guess(&scenario, &cluster), Duration::from_millis(3000 + 4000 + 1700));
+        assert_eq!(guess(&scenario, &Accept::default(), &cluster), Duration::from_millis(3000 + 4000 + 1700));
         let patient =
             Scenario::parse("s.toml", "s", &text.replace("cut + 10s", "15m")).expect("a good scenario");
-        assert_eq!(guess(&patient, &cluster), seconds(3 + 4 + 20), "at most the ttl");
+        assert_eq!(guess(&patient, &Accept::default(), &cluster), seconds(3 + 4 + 20), "at most the ttl");
     }
 
     #[test]
     fn a_guess_for_a_described_system_follows_from_its_failover() {
         let text = "title = 'x'\nexpect = []\n[[step]]\nwait = '2 * failover'\n[[step]]\nuntil = 'healthy'\nwithin = '15m'";
         let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
-        assert_eq!(guess(&scenario, &crate::hunt::made_up_system::cluster()), seconds(20 + 10));
+        assert_eq!(
+            guess(&scenario, &Accept::default(), &crate::hunt::made_up_system::cluster()),
+            seconds(20 + 10)
+        );
     }
 
     #[test]

@@ -382,7 +382,9 @@ impl<'w, 's, Pool: ClusterPool + ?Sized> Worker<'w, '_, 's, Pool> {
     fn estimate(&self, cluster: &LabNeeds) {
         let Some(cluster) = self.labs.pool.inventory(cluster) else { return };
         let jobs = self.crew.jobs.iter();
-        let guesses = jobs.map(|job| (job.id.to_owned(), guess(job.prepared.scenario(), cluster)));
+        let guesses = jobs.map(|job| {
+            (job.id.to_owned(), guess(job.prepared.scenario(), &job.prepared.limits_on(cluster), cluster))
+        });
         self.shared().forecast.get_or_insert_with(|| Forecast::new(guesses.collect(), self.workers));
     }
 }

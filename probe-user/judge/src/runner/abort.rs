@@ -81,8 +81,7 @@ impl<'run> Abort<'run> {
 
     fn look(&self, events: &[Event]) -> Option<String> {
         let on = events.iter().find_map(Event::after::<Environment>)?;
-        let mut accept =
-            on.accept.as_ref().filter(|it| it.abort == Some(true)).map(|it| it.on(on.system.as_ref()));
+        let mut accept = on.accept.clone().filter(|it| it.abort == Some(true));
         let is_split_in_doubt = !silence::unconfirmed(events, self.agent, BootInstant::now()).is_empty();
         if let Some(accept) = accept.as_mut().filter(|_| is_split_in_doubt) {
             accept.split_brain = Some(TimeLimit::Any);

@@ -518,7 +518,7 @@ impl<'run> Attempt<'run> {
 
     fn longest(&self, step: &Step) -> Result<Duration, EarlyEnd> {
         let Some(bound) = step.bound() else { return Ok(Duration::ZERO) };
-        let accept = self.prepared.scenario().accept.or(&self.inventory.accept);
+        let accept = self.prepared.limits_on(self.inventory);
         step.longest(&self.scope_for(bound), &accept).map_err(|error| EarlyEnd::Failed(error.to_string()))
     }
 

@@ -2,9 +2,14 @@
 
 use crate::system::judged;
 use netsplit_model::{agent::HostFacts, cluster::Inventory, events::Environment};
-use netsplit_scenario::Scenario;
+use netsplit_scenario::PreparedScenario;
 
-pub(super) fn environment(scenario: &Scenario, inventory: &Inventory, host: HostFacts) -> Environment {
+pub(super) fn environment(
+    prepared: &PreparedScenario,
+    inventory: &Inventory,
+    host: HostFacts,
+) -> Environment {
+    let scenario = prepared.scenario();
     let system = judged(inventory.kind());
     let mut versions = system.versions(inventory, host.servers);
     versions.insert("netsplit".to_owned(), env!("CARGO_PKG_VERSION").to_owned());
@@ -21,7 +26,6 @@ pub(super) fn environment(scenario: &Scenario, inventory: &Inventory, host: Host
         lab: inventory.lab.clone(),
         nodes: inventory.nodes.iter().map(|node| node.name.clone()).collect(),
         hosts: host.hosts,
-        accept: Some(scenario.accept.or(&inventory.accept)),
-        default_limits: Some(Environment::DEFAULT_LIMITS),
+        accept: Some(prepared.limits_on(inventory)),
     }
 }

@@ -23,6 +23,7 @@ mod cuts;
 mod environment;
 mod grounds;
 mod kept;
+mod listening;
 mod live;
 mod logs;
 mod moves;
@@ -53,6 +54,7 @@ use attempt::{Attempt, EarlyEnd, event};
 pub(crate) use clients::order as order_of_clients;
 pub use cluster::{Cluster, Connect, Cutting};
 use connector::{Connector, place_observer};
+pub use listening::typos_of;
 use live::Unheard;
 pub use live::{RunListener, RunNotice};
 pub use logs::{Logs, OutputFilter};
@@ -60,8 +62,6 @@ pub(crate) use moves::resolve_by;
 pub use rehearsal::rehearse_steps;
 #[doc(hidden)]
 pub use sides::observer_warning;
-#[doc(hidden)]
-pub use typos::likely_typos;
 
 use crate::folder::Taken;
 use crate::{

@@ -2,6 +2,7 @@
 
 use super::{
     attempt::{Attempt, EarlyEnd},
+    listening::mark_ports_without_a_server,
     typos::likely_typos,
 };
 use netsplit_model::{
@@ -64,7 +65,12 @@ impl Located {
         let survey = agent.map(|agent| {
             roles.survey_addresses(policy, &plan, &targets, |on, lookup| look_up(agent, on, lookup))
         });
-        let written = policy.as_written(&plan, &targets, &roles);
+        let mut written = policy.as_written(&plan, &targets, &roles);
+        if let Some(agent) = agent {
+            mark_ports_without_a_server(&mut written, policy, &inventory, &|on, lookup| {
+                look_up(agent, on, lookup)
+            });
+        }
         // Without an agent, the caller only polls for the pods.
         let typos = if agent.is_some() { likely_typos(policy, &inventory) } else { Vec::new() };
         Ok(Self { survey: survey.unwrap_or_default(), written, typos, plan, inventory, addresses, roles })

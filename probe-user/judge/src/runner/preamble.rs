@@ -32,12 +32,12 @@ pub(super) fn write(
         None => inventory.clone(),
     };
 
-    sink.send(event(environment(prepared.scenario(), &in_force, facts.clone())));
+    sink.send(event(environment(prepared, &in_force, facts.clone())));
     for (site, written) in inventory.paired_sites() {
         let own = inventory.as_cluster(written);
         sink.send(event(PairedSite {
             site,
-            environment: Box::new(environment(prepared.scenario(), &own, facts.clone())),
+            environment: Box::new(environment(prepared, &own, facts.clone())),
             to_promote: inventory.command_for(SiteChange::Promote, written),
             to_demote: inventory.command_for(SiteChange::Demote, written),
         }));

@@ -12,8 +12,7 @@ use netsplit_model::{
 const MOST_COMPARED: usize = 256;
 
 /// Returns a sentence for each range that has the ports of several servers, and for each spared address that is nearly a machine's.
-#[doc(hidden)]
-pub fn likely_typos(policy: &Policy, cluster: &Inventory) -> Vec<String> {
+pub(super) fn likely_typos(policy: &Policy, cluster: &Inventory) -> Vec<String> {
     let cluster = cluster.with_lab_machines();
     let used: BTreeSet<_> = netsplit_paths::of_inventory(&cluster).iter().map(|path| path.port).collect();
     let mut sentences = Vec::new();

@@ -6,6 +6,7 @@ use super::{
     reason::{self, Reason},
     recorded::RecordedRun,
     steps::EndMark,
+    warnings::may_all_be_idle,
 };
 use netsplit_model::proof::EdgeVerdict;
 use netsplit_record::Accepted;
@@ -128,7 +129,8 @@ fn why_cut_did_not_work<'a>(run: &'a RecordedRun<'_>, apply: &'a ApplyStep) -> O
         return Some(leak);
     }
     // The cut of an aborted run may have had no time for a hit.
-    let needs_hit = apply.must_hit && !run.is_aborted;
+    let may_be_idle = rules.first().is_some_and(|rule| may_all_be_idle(&run.ordered, &rule.cut));
+    let needs_hit = apply.must_hit && !may_be_idle && !run.is_aborted;
     if needs_hit && rules.iter().all(|rule| rule.packets == rule.of_probes) {
         let has_hit_probes = rules.iter().any(|rule| rule.of_probes > 0);
         return Some(Reason::NoHit { cut, has_hit_probes, has_own_step: run.made_from.is_none() });

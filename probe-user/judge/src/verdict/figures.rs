@@ -109,13 +109,12 @@ pub fn waited_longer(figures: &Figures) -> Option<String> {
     Some(format!("{waited}, which the RTO leaves out"))
 }
 
-/// Says what clients lost that the RPO does not contain, and how to make it count.
+/// Says what clients lost that the RPO does not contain.
 pub fn lost_elsewhere(figures: &Figures) -> Option<String> {
     let lost = each(figures, |met| {
         (met.lost_writes > 0).then(|| format!("LOST {}", counted(met.lost_writes, "acknowledged write")))
     });
-    let lost = lost
-        .map(|lost| format!("{lost}, which fails a run only with `lost_writes_anywhere = 0` in [accept]"));
+    let lost = lost.map(|lost| format!("{lost}, which `lost_writes_anywhere` in [accept] allows"));
     let seen = each(figures, |met| {
         (met.seen_then_lost > 0)
             .then(|| format!("read {} that the cluster then lost", counted(met.seen_then_lost, "row")))

@@ -1,11 +1,11 @@
 //! Judges a run from its record.
 
 use super::{
-    RecordingResult, RunResult, RunVerdict, SCHEMA,
+    RecordingResult, RunResult, RunVerdict, SCHEMA, caveats,
     decision::Decision,
     deviation,
     findings::Findings,
-    not_checked,
+    not_checked::{self, NotChecked},
     recorded::RecordedRun,
     recording::{OutageRecord, wall_at},
     result::INTERRUPTED,
@@ -25,19 +25,26 @@ impl RunResult {
         let run = RecordedRun::read(scenario, events);
         // What did the cluster do, and why? That gives the expectations, figures, grounds and causes.
         let mut findings = Findings::of(&run);
+        let not_checked = not_checked::of_run(&run, &findings);
+        caveats::weigh(&run, &not_checked, &mut findings);
         // Which verdict follows from both?
         let decision = Decision::of(&run, &findings);
         if asks_for_survival(&run) {
             findings.figures.survived = survived(&findings.expectations, decision.verdict);
         }
-        assemble(id, run, findings, decision)
+        assemble(id, run, findings, &not_checked, decision)
     }
 }
 
 /// Puts the parts into the released type.
-fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decision) -> RunResult {
+fn assemble(
+    id: &str,
+    run: RecordedRun<'_>,
+    findings: Findings,
+    not_checked: &[NotChecked],
+    decision: Decision,
+) -> RunResult {
     let scenario = run.scenario;
-    let not_checked = not_checked::of_run(&run, &findings);
     let Account { phases, losses, causes, explained_first } = findings.account;
     let figures = findings.figures;
     RunResult {
@@ -81,7 +88,7 @@ fn assemble(id: &str, run: RecordedRun<'_>, findings: Findings, decision: Decisi
         because: run.accept.because.clone(),
         interrupted: run.error() == Some(INTERRUPTED),
         aborted: run.is_aborted,
-        not_checked,
+        not_checked: not_checked.iter().map(ToString::to_string).collect(),
         logs_left_out: run
             .ordered
             .iter()

@@ -3,10 +3,12 @@
 //! It follows from `events.jsonl` and the scenario alone, and [`RunResult::of`] is pure. It takes three steps:
 //!
 //! 1. `recorded` reads what netsplit did: its `steps`, its `rules` with their counters, and what its `probes` prove.
-//! 2. `findings` judges what the cluster did: the expectations, the figures, the `grounds` and the causes.
+//! 2. `findings` judges what the cluster did: the expectations, the figures, the `grounds` and the causes. `caveats` adds the
+//!    consequences of the warnings, and of what was `not_checked`.
 //! 3. `decision` chooses the verdict, and `reason` puts it into words.
 
 mod assessment;
+mod caveats;
 mod decision;
 mod deviation;
 mod fencing;

@@ -68,7 +68,7 @@ impl fmt::Display for Reason<'_> {
                 let if_idle = if *has_own_step {
                     "set `must_hit = false` in its step"
                 } else {
-                    "copy this run's `scenario.toml`, and give its cut `must_hit = false`"
+                    "give its rules `must_hit = false`"
                 };
                 write!(
                     f,

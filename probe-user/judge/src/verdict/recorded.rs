@@ -6,8 +6,9 @@ use super::{
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
     warnings,
 };
+use crate::migration::Defaults;
 use netsplit_model::{
-    accept::{Accept, Any, CountLimit},
+    accept::Accept,
     cluster::{Setup, Timings},
     events::{Checkpoint, Environment, Event, LeftBehind, MadeFrom, Recording, StepMark},
     traffic::RuleTraffic,
@@ -29,6 +30,7 @@ pub(super) struct RecordedRun<'r> {
     pub(super) setup: Setup,
     /// The limits by which the figures are judged.
     pub(super) accept: Accept,
+    pub(super) defaults: Defaults,
     /// The file from which netsplit made the scenario, such as a policy.
     pub(super) made_from: Option<&'r MadeFrom>,
     /// The settings of `netsplit watch --out`. `None` for the run of a scenario.
@@ -49,6 +51,7 @@ impl<'r> RecordedRun<'r> {
         let zero = zero(events);
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let StepsAndCuts { steps, rules, end } = steps_and_cuts(scenario, &ordered, zero);
+        let defaults = Defaults::of(&ordered);
         Self {
             scenario,
             events,
@@ -57,7 +60,8 @@ impl<'r> RecordedRun<'r> {
             // Without an environment, the timings are unknown. Every span is then zero, and the verdict is `error` anyway.
             timings: environment.map_or(Timings::none(), |environment| environment.timings),
             setup: setup(&ordered),
-            accept: limits(scenario, environment),
+            accept: defaults.limits(scenario, environment),
+            defaults,
             made_from: ordered.iter().find_map(|event| event.after::<MadeFrom>()),
             recording: recording(&ordered),
             steps,
@@ -77,18 +81,6 @@ impl<'r> RecordedRun<'r> {
             EndMark::Missing | EndMark::Whole => None,
         }
     }
-}
-
-/// Returns the limits that the run has recorded, or else those of the scenario.
-fn limits(scenario: &Scenario, environment: Option<&Environment>) -> Accept {
-    let Some(environment) = environment else { return scenario.accept.on(None) };
-    let accept = environment.accept.as_ref().unwrap_or(&scenario.accept);
-    let mut accept = accept.on(environment.system.as_ref());
-    // A stored run keeps the defaults under which it ran.
-    if environment.default_limits.is_none() {
-        accept.lost_slots.get_or_insert(CountLimit::Any(Any::Any));
-    }
-    accept
 }
 
 fn left_behind(ordered: &[&Event]) -> Vec<LeftBehind> {

@@ -95,6 +95,12 @@ fn written_rules<'e>(ordered: &[&'e Event], cut: &str) -> &'e [WrittenRule] {
     }
 }
 
+/// Returns whether each rule of a cut has `must_hit = false`.
+pub(super) fn may_all_be_idle(ordered: &[&Event], cut: &str) -> bool {
+    let rules = written_rules(ordered, cut);
+    !rules.is_empty() && rules.iter().all(|rule| rule.may_be_idle)
+}
+
 /// Returns the rules of one cut of which no line has hit real traffic. The first line describes its rule.
 fn unused_rules(lines: &[&RuleLine]) -> Vec<UnusedRule> {
     let mut used = BTreeSet::new();
@@ -125,7 +131,9 @@ pub fn of_cut(usage: CutUsage<'_>, mut unused: Vec<UnusedRule>, name: Option<&st
         let written = usage.rules.iter().find(|written| written.rule == index);
         let rule = rule_name(name, index, written);
         if let Some(idle) = unused.iter().find(|idle| idle.index == index) {
-            warnings.extend(of_unused_rule(usage, idle, written, rule));
+            if !written.is_some_and(|written| written.may_be_idle) {
+                warnings.extend(of_unused_rule(usage, idle, written, rule));
+            }
         } else if let Some(written) = written {
             warnings.extend(of_entries(&usage.of_entries(written), &rule));
         }
@@ -164,7 +172,12 @@ fn of_unused_rule(
 fn of_entries(uses: &[(&WrittenEntry, EntryUse)], rule: &RuleName) -> Vec<Warning> {
     let (mut unused, mut uncounted, mut all_hit_monitoring) = (Vec::new(), Vec::new(), true);
     for (entry, entry_use) in uses {
-        let name = EntryName { key: entry.key, written: entry.written.clone(), ports: entry.ports.clone() };
+        let name = EntryName {
+            key: entry.key,
+            written: entry.written.clone(),
+            ports: entry.ports.clone(),
+            has_no_server: entry.has_no_server,
+        };
         match entry_use {
             EntryUse::Fine => {}
             EntryUse::Unused { hit_monitoring } => {

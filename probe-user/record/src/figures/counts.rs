@@ -3,7 +3,7 @@
 #![expect(clippy::cast_precision_loss, reason = "a client writes ten rows a second")]
 
 use super::{
-    ClientResult, Figure,
+    Accepted, ClientResult, Figure,
     basis::{Basis, CountBasis, Surplus, SurplusBasis},
     waits::is_on_a_route,
 };
@@ -82,17 +82,25 @@ fn stops(client: &ClientHistory, session: Session, from: BootInstant) -> Vec<f64
     whole_waits(client.writes_of(session)).into_iter().filter(Outage::is_stop).filter_map(seen).collect()
 }
 
-/// Returns the writes of all clients that are stored twice, and those that are stored although they failed. Each is there if it has a
-/// limit, or is above 0.
+/// Returns the writes of all clients that are stored twice, and those that are stored although they failed. Each is there if a
+/// table gives it a limit, if it is above 0, or if it alone leaves the default limits undecided.
 pub(super) fn surplus(
     history: Option<&History>,
     clients: &[ClientResult],
+    rpo: &Figure,
     accept: &Accept,
 ) -> [Option<Figure>; 2] {
     let mut gaps = history.iter().flat_map(|history| &history.clients).flat_map(|client| &client.gaps);
     let lost = gaps.find(|gap| gap.cause == GapCause::Connection);
+    let mut twice =
+        sum_of_writers(clients, |client| client.stored_twice, Limit::STORED_TWICE.in_force(accept), None);
+    if accept.stored_twice.is_none() {
+        // An RPO that is not acceptable already says that the rows were not read.
+        let is_undecided = rpo.accepted == Accepted::Yes && clients.iter().any(has_unread_writes);
+        twice = twice.filter(|figure| figure.value > Some(0.0) || is_undecided);
+    }
     [
-        sum_of_writers(clients, |client| client.stored_twice, Limit::STORED_TWICE.in_force(accept), None),
+        twice,
         sum_of_writers(
             clients,
             |client| client.failed_but_stored,
@@ -100,6 +108,10 @@ pub(super) fn surplus(
             lost,
         ),
     ]
+}
+
+fn has_unread_writes(client: &ClientResult) -> bool {
+    client.acknowledged > Some(0) && client.stored_twice.is_none()
 }
 
 /// Adds up one count of all clients that write. A `gap` makes the sum a lower bound.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{ClientHistory, History, Unseen, Zero, history::went_down_with_its_node};
 use netsplit_model::{
-    accept::Accept,
+    accept::{Accept, Limit},
     clients::{Counts, Does},
     clock::BootInstant,
     events::GapCause,
@@ -112,13 +112,13 @@ impl History {
     }
 }
 
-/// Nodes that cannot be compared do not spoil a verdict.
+/// A node that netsplit did not try to compare makes the figure a bound, but leaves it acceptable.
 pub(super) fn diverged(history: &History, accept: &Accept) -> Option<Figure> {
     let found = history.diverged.as_ref()?;
     let figure = Figure::new(Some(found.writes as f64), !found.doubts.is_empty(), found);
-    let limit = accept.split_brain_s().map(|_| 0.0);
+    let limit = Limit::DIVERGED.in_force(accept);
     let accepted = match limit {
-        Some(_) if found.writes > 0 => Accepted::No,
+        Some(most) if found.writes as f64 > most => Accepted::No,
         Some(_) if found.is_in_doubt => Accepted::Unknown,
         _ => Accepted::Yes,
     };

@@ -62,7 +62,8 @@ pub struct Figures {
     /// The longest time without an acknowledged write, in seconds (RTO), of the clients that count. With clients in several sites, the longest
     /// time in which no site could write.
     pub outage: Figure,
-    /// The number of acknowledged writes that were lost (RPO), of all clients that count together.
+    /// The number of acknowledged writes that were lost (RPO), of all clients together. If `lost_writes_anywhere` allows more than
+    /// `lost_writes`, it can be that of the clients that always count.
     pub lost_writes: Figure,
     /// How long two nodes were writable at the same time, in seconds (split brain).
     pub split_brain: Figure,
@@ -88,14 +89,13 @@ pub struct Figures {
     /// The sum of these outages, in seconds. Missing if there was at most one, and no limit is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total_outage: Option<Figure>,
-    /// The number of writes of all clients that are stored more than once. Missing if none was found, and no limit is set.
+    /// The number of writes of all clients that are stored more than once. Missing if none was found, and no table sets a limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_twice: Option<Figure>,
     /// The number of writes of all clients that are stored although they failed. Missing if none was found, and no limit is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_but_stored: Option<Figure>,
-    /// The number of writes that only some nodes have, although the cluster has had time to recover. None is acceptable, unless every split
-    /// brain is. Missing if netsplit compared no nodes.
+    /// The number of writes that only some nodes have, although the cluster has had time to recover. Missing if netsplit compared no nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diverged: Option<Figure>,
     /// The number of logical slots that a new primary lacked at its promotion. Missing if netsplit saw no such loss.
@@ -183,7 +183,7 @@ impl Figures {
         };
         let rpo = Rpo::of(run, clients, accept);
         let [outages, total_outage] = counts::outages(run, &rto.figure, accept);
-        let [stored_twice, failed_but_stored] = counts::surplus(history, clients, accept);
+        let [stored_twice, failed_but_stored] = counts::surplus(history, clients, &rpo.figure, accept);
         let (mut stranded, places) = stranded::stranded(run, Limit::STRANDED.in_force(accept));
         if places.is_empty() && accept.stranded_optional == Some(true) {
             stranded = None;

@@ -120,7 +120,7 @@ figures! {
     }
     Diverged(diverged) {
         name: "writes on only some nodes", term: "diverged", unit: FigureUnit::Writes,
-        limit: Some(Limit::SPLIT_BRAIN), severity: Severity::WrongData, harm: Some("nodes that have diverged"),
+        limit: Some(Limit::DIVERGED), severity: Severity::WrongData, harm: Some("nodes that have diverged"),
         subject: "whether the nodes agree", breach: "nodes have diverged",
     }
     LostSlots(lost_slots) {

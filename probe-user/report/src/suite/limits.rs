@@ -31,7 +31,7 @@ impl RowLimits {
         let recovery = environment.recovery_by(&Accept::default());
         Some(Self {
             scenario: run.row.id.clone(),
-            in_force: own.or(environment.accept.as_ref().unwrap_or(own)),
+            in_force: environment.accept.as_ref().unwrap_or(own).or(own),
             own: own.clone(),
             of_inventory: run.limits_of_inventory.clone(),
             usual_recovery_s: recovery.map_or(ANY, |time| time.as_secs_f64()),
@@ -86,7 +86,11 @@ impl Limits {
 
     /// Returns the limit that a row would have without its own.
     fn general(&self, limit: &Limit, row: &RowLimits) -> f64 {
-        let unset = if limit.key == Limit::RECOVERY.key { row.usual_recovery_s } else { limit.default };
+        let unset = match limit.key {
+            key if key == Limit::RECOVERY.key => row.usual_recovery_s,
+            key if key == Limit::LOST_WRITES_ANYWHERE.key => self.general(&Limit::LOST_WRITES, row),
+            _ => limit.default,
+        };
         self.inherited(limit).unwrap_or(unset)
     }
 

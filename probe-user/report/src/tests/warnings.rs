@@ -21,7 +21,12 @@ pub(crate) const TYPO: &str = "6423` may have tested nothing: no real traffic wa
 pub(crate) fn typo() -> Warning {
     Warning::UnusedEntries {
         rule: RuleName { cut: None, index: 0, name: "rule 1".to_owned() },
-        entries: vec![EntryName { key: EntryKey::Ports, written: "6423".to_owned(), ports: Vec::new() }],
+        entries: vec![EntryName {
+            key: EntryKey::Ports,
+            written: "6423".to_owned(),
+            ports: Vec::new(),
+            has_no_server: false,
+        }],
         hit_monitoring: false,
     }
 }

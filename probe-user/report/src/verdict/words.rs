@@ -191,7 +191,7 @@ fn subject(criterion: &Criterion<'_>) -> &'static str {
         Criterion::Figure(row) => row.subject().0,
         Criterion::Recovery => "the recovery",
         Criterion::NothingLeftBehind => "whether the run left changes behind",
-        Criterion::FaultLasted => "whether the fault lasted",
+        Criterion::FaultLasted => "whether the fault was as written",
     }
 }
 
@@ -201,7 +201,7 @@ fn breach(criterion: &Criterion<'_>) -> &'static str {
         Criterion::Figure(row) => row.subject().1,
         Criterion::Recovery => "the cluster did not recover in time",
         Criterion::NothingLeftBehind => "the run left changes behind",
-        Criterion::FaultLasted => "the fault did not last",
+        Criterion::FaultLasted => "the fault was not as written",
     }
 }
 

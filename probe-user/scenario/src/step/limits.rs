@@ -21,13 +21,13 @@ pub(super) fn longest_wait(accept: &Accept) -> Duration {
 /// Returns whether the fault can end now, without cutting short a harm that is still within its limit.
 pub(super) fn are_decided(events: &[Event]) -> bool {
     let environment = events.iter().find_map(Event::after::<Environment>);
-    let accept = environment.and_then(|on| Some(on.accept.as_ref()?.on(on.system.as_ref())));
+    let accept = environment.and_then(|on| on.accept.as_ref());
     let (Some(accept), Some(zero)) = (accept, zero(events)) else { return true };
-    if longest_wait(&accept).is_zero() {
+    if longest_wait(accept).is_zero() {
         return true;
     }
     let history = History::of(&in_order(events), zero);
-    let figures = Figures::so_far(&history, zero, &accept);
+    let figures = Figures::so_far(&history, zero, accept);
 
     let mut growing = Vec::new();
     if has_open_outage(&history) {

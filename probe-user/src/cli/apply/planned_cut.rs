@@ -6,8 +6,8 @@ use super::Args;
 use crate::{
     agents::{Asker, agent_on, check_whereabouts, look_up_in_passing, refused},
     cli::{output::say, planned::in_force},
-    listening::typos_of,
 };
+use netsplit_judge::runner::typos_of;
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     cluster::{Inventory, Target},

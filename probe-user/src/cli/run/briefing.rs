@@ -19,11 +19,10 @@ use crate::{
         consent::ask,
         output::{Format, say, width},
     },
-    listening::typos_of,
     words::listed,
 };
 use netsplit_judge::{
-    runner::{Connect, Cutting, needs_rehearsal, observer_warning, rehearse, rehearse_steps},
+    runner::{Connect, Cutting, needs_rehearsal, observer_warning, rehearse, rehearse_steps, typos_of},
     scenario::{BriefAction, BriefStep, Briefing, PreparedScenario},
 };
 use netsplit_model::clients::BESIDE;

@@ -116,7 +116,7 @@ impl Failover {
         // `when` does not count, because only the run learns some of its facts.
         scenario.steps.iter().any(Step::can_cause_a_failover).then(|| Self {
             name: format!("`{}`", scenario.id),
-            accept: scenario.accept.or(&cluster.accept),
+            accept: prepared.limits_on(cluster),
             across_sites: scenario.steps.iter().any(Step::changes_a_site),
         })
     }

@@ -125,9 +125,10 @@ impl Script {
             Recovery::Within(limit) => format!("recovery = '{limit}s'\n"),
             Recovery::Any => "recovery = 'any'\n".to_owned(),
         };
+        let diverged = if split_brain.is_none() { "diverged = 'any'\n" } else { "" };
         format!(
             "title = 'A simulation'\nstep = [\n{}]\nexpect = [\n{}]\n[accept]\nbecause = 'it is drawn'\n\
-             outage = {}\nlost_writes = {}\nsplit_brain = {}\n{recovery}",
+             outage = {}\nlost_writes = {}\nsplit_brain = {}\nlost_writes_anywhere = 'any'\n{diverged}{recovery}",
             tables(self.steps(system, observer)),
             tables(expectations),
             any(outage, "s"),

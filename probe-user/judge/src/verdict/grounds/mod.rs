@@ -31,7 +31,7 @@ pub struct Grounds {
     /// Whether the cluster was healthy before the first fault, every node had what the clients need, and each client that counts wrote
     /// steadily. If not, the verdict is `error`.
     pub baseline: Ground,
-    /// Whether each fault was in force for as long as the scenario says, or the verdict does not depend on the time for which it was late. If
+    /// Whether each rule met real traffic, and each fault was in force for as long as the scenario says, or the verdict does not depend on the time for which it was late. If
     /// not, the verdict is `invalid`. If that is unknown, the run does not pass.
     pub fault: Ground,
     /// How late netsplit ended or began a fault, in seconds. Missing if it was in time.

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod causes;
+mod caveats;
 mod clients;
 mod endings;
 mod gaps;

@@ -180,10 +180,7 @@ fn a_logical_slot_that_a_new_primary_lacks_is_harm() {
     assert_eq!(judged(back, "").figures.warnings, judged(made_again.clone(), "").figures.warnings);
     let of_older_version = judged(made_again.clone(), "");
     assert_eq!(of_older_version.figures.lost_slots.map(|figure| figure.accepted), Some(Accepted::Yes));
-    let mut made_again = made_again;
-    if let Observation::Environment(on) = &mut made_again.events[0].observation {
-        on.after.default_limits = Some(1);
-    }
+    let made_again = made_again.of_today();
     let twice = made_again.clone().inside(40.0, "pg2", false, 3).inside(41.0, "pg3", true, 3);
     assert_eq!(judged(twice, "").figures.lost_slots.and_then(|figure| figure.value), Some(2.0));
     let accepted =

@@ -275,3 +275,46 @@ fn a_ready_without_an_answer_shows_nothing_if_the_client_was_too_slow_then() {
     };
     assert_eq!([lacks(None, true), lacks(None, false), lacks(Some(1), true)], [false, true, true]);
 }
+
+/// Returns a run in which pg2 takes over at 16 s. pg1 has this role from 12 s on, and acknowledges writes until 25 s.
+fn writes_without_leading(role: NodeRole, at_follower: &str) -> RunResult {
+    let story = begin(&cluster(COMMANDS)).with_clients().says(0.1, "pg1", NodeRole::Leader);
+    let story = story.says(0.1, "pg2", NodeRole::Follower).says(0.1, "pg3", NodeRole::Follower);
+    let story = story.is(1.0, "pg1", Writable::Yes).is(1.0, "pg2", Writable::No).is(1.0, "pg3", Writable::No);
+    let mut story = story.other_write("beside-pg3", "pg3", 2.0, 0.0, at_follower).applied(10.0, "pg1");
+    story = story.hit(10.1, "pg1", 10.0, 5).says(12.0, "pg1", role).is(12.0, "pg1", Writable::No);
+    story = story.says(16.0, "pg2", NodeRole::Leader).is(16.0, "pg2", Writable::Yes);
+    for second in (1..=40).map(f64::from) {
+        let outcome = if second <= 25.0 { "acknowledged" } else { "failed" };
+        story = story.other_write("beside-pg1", "pg1", second, 0.0, outcome);
+        if second >= 16.0 {
+            story = story.other_write("beside-pg2", "pg2", second, 0.0, "acknowledged");
+        }
+    }
+    judged("", story.writing(1.0, 40.0).reverted(30.0, "pg1"))
+}
+
+#[test]
+fn acknowledgements_by_two_nodes_are_a_split_brain_whatever_their_roles_are() {
+    let down = || NodeRole::Down("no quorum".to_owned());
+    for (role, at_follower, seconds) in [
+        (down(), "failed", Some(9.0)),
+        (NodeRole::Follower, "failed", Some(9.0)),
+        // The followers of this system pass writes on.
+        (NodeRole::Follower, "acknowledged", Some(0.0)),
+        (down(), "acknowledged", None),
+    ] {
+        let split = writes_without_leading(role.clone(), at_follower).figures.split_brain;
+        assert_eq!(split.value, seconds, "{role:?}, {at_follower}: {split:?}");
+    }
+}
+
+#[test]
+fn a_default_limit_that_netsplit_cannot_measure_is_unknown() {
+    let story = || begin(&cluster(&COMMANDS.replace("read = 'r'\n", ""))).writing(1.0, 40.0);
+    assert_eq!(judged("", story()).figures.lost_writes.accepted, Accepted::Yes, "an older record");
+    assert_eq!(judged("", story().of_today()).figures.lost_writes.accepted, Accepted::Unknown);
+    let named = judged("accept = { lost_writes = 'any', because = 'x' }", story().of_today()).figures;
+    assert_eq!(named.lost_writes.accepted, Accepted::Yes);
+    assert_eq!(named.stored_twice.map(|figure| figure.accepted), Some(Accepted::Unknown));
+}

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{members, system};
 use crate::{
-    Coverage, Unseen, Zero, ZeroFrom, checkpoint,
+    Coverage, Unseen, Zero, ZeroFrom,
+    acknowledged::writer_without_a_role,
+    checkpoint,
     copies::uncompared,
     history::unseen::{hiding_two_writable, leads_after_the_clients},
     recording,
@@ -30,6 +32,9 @@ pub fn unseen(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Vec<String
     let by_clients = probed_by_writes.is_some();
     let mut reasons = in_words(&doubts(ordered, coverage, zero, &members, by_clients), by_clients);
     reasons.extend(uncompared_peers(ordered, zero, &members));
+    if by_clients && let Some(node) = writer_without_a_role(ordered) {
+        reasons.push(format!("`role` failed on {node} while it acknowledged writes"));
+    }
     reasons
 }
 

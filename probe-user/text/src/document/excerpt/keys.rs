@@ -3,7 +3,7 @@
 /// The keys of names, numbers, addresses, paths, keywords and titles.
 const HARMLESS: &str = "abort above_rate accept action address addresses after all_addresses answers apply as at_least at_most \
     because benign between burst cacert cert cgroup citus_group claim client close_sockets container contains count data_dir database \
-    delay delete_pod demote description deviation dir direction document does driver_dir duty etcd_members every except exit expect \
+    delay delete_pod demote description deviation dir direction diverged document does driver_dir duty etcd_members every except exit expect \
     failed_but_stored failover failover_on_crash failsafe file_dir flap flows for force forwarded from from_byte from_packet grace \
     groups haproxy host host_names https id idle image insecure instead interface interfaces iptables is jitter keep kill kind lacks \
     latency leader level link links local log_level logs longer_than loop_wait loopback lost_slots lost_writes lost_writes_anywhere \

@@ -1,15 +1,17 @@
-//! The reasons for which a run may have tested less than its scenario says, or its figures show less than happened. They change no verdict.
+//! The reasons for which a run may have tested less than its scenario says, or its figures show less than happened. Each has one consequence.
+
+mod words;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::{policy::PortRange, traffic::EntryKey};
+use netsplit_model::{consequence::Consequence, policy::PortRange, traffic::EntryKey};
 
 /// A reason for which a run may have tested less, or something else, than its scenario says. Or harm that no figure shows.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Warning {
-    /// A rule hit no real traffic on any node. The run is valid, because another rule of its cut did, or because it hit netsplit's observers.
+    /// A rule hit no real traffic on any node, and has no `must_hit = false`. The run is invalid.
     UnusedRule {
         /// The rule.
         rule: RuleName,
@@ -20,7 +22,7 @@ pub enum Warning {
         /// Whether it hit netsplit's observers.
         hit_monitoring: bool,
     },
-    /// A rule hit real traffic, but none at these of its ports, or from these of its peers.
+    /// A rule hit real traffic, but none at these of its ports, or from these of its peers. The run is invalid if one of these ports has no server.
     UnusedEntries {
         /// The rule.
         rule: RuleName,
@@ -29,14 +31,15 @@ pub enum Warning {
         /// Whether each of them met netsplit's observers.
         hit_monitoring: bool,
     },
-    /// It is unknown whether these ports and peers met real traffic, because the kernel has no separate count for them.
+    /// It is unknown whether these ports and peers met real traffic, because the kernel has no separate count for them. The run does not pass
+    /// if one of these ports has no server.
     UncountedEntries {
         /// The rule.
         rule: RuleName,
         /// The ports and peers.
         entries: Vec<EntryName>,
     },
-    /// Another command had a cut in force on the cluster during the run.
+    /// Another command had a cut in force on the cluster during the run. The run does not pass.
     OtherCut {
         /// The id of that cut.
         cut: String,
@@ -69,6 +72,32 @@ pub enum Warning {
     },
 }
 
+impl Warning {
+    pub fn consequence(&self) -> Consequence {
+        match self {
+            Self::UnusedRule { .. } => Consequence::Invalid,
+            Self::UnusedEntries { entries, .. } if has_a_typo(entries) => Consequence::Invalid,
+            Self::UncountedEntries { entries, .. } if has_a_typo(entries) => Consequence::Unknown,
+            Self::OtherCut { .. } => Consequence::Unknown,
+            // The cut has closed these ports and peers as written, and the cluster did not use them.
+            Self::UnusedEntries { .. }
+            | Self::UncountedEntries { .. }
+            // The cut was as written.
+            | Self::InexactCut { .. }
+            // No limit is about single failed reads.
+            | Self::FailedReads { .. }
+            // The figure `lost_slots` judges these.
+            | Self::LostSlots { .. }
+            // These lie outside the inventory.
+            | Self::LostOutsideStandbys { .. } => Consequence::Note,
+        }
+    }
+}
+
+fn has_a_typo(entries: &[EntryName]) -> bool {
+    entries.iter().any(|entry| entry.has_no_server)
+}
+
 /// A rule or a topology of a cut.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct RuleName {
@@ -91,4 +120,7 @@ pub struct EntryName {
     /// The ports that it means. Missing for a peer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ports: Vec<PortRange>,
+    /// Whether it is a port's number on which no machine of the cluster listened. Missing if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_server: bool,
 }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use netsplit_judge::runner::likely_typos;
+use super::typos::likely_typos;
 use netsplit_model::{
     at_once,
     cluster::{Inventory, Node, SSH_PORT, Target},
     document::nearest,
     events::PathUse,
     policy::{Found, Lookup, Peer, Policy, Port, PortRange, Protocol, Role, Terms},
+    traffic::WrittenRule,
 };
 
 /// A port or a range that a policy has.
@@ -16,6 +17,8 @@ use netsplit_model::{
 struct Number {
     /// The name of its rule or topology.
     part: String,
+    /// The place of that in the policy.
+    origin: usize,
     protocol: Protocol,
     range: PortRange,
     /// An exception often spares a server that need not run, such as that of SSH.
@@ -33,10 +36,10 @@ struct UsedPorts {
 }
 
 /// Asks a machine a question.
-pub(crate) type Ask<'a> = &'a (dyn Fn(&Target, &Lookup) -> Result<Vec<Found>, String> + Sync);
+type Ask<'a> = &'a (dyn Fn(&Target, &Lookup) -> Result<Vec<Found>, String> + Sync);
 
 /// Returns a sentence for each unused port of a policy, and for each other likely typo.
-pub(crate) fn typos_of(
+pub fn typos_of(
     policy: &Policy,
     cluster: Option<&Inventory>,
     targets: &[&Target],
@@ -47,6 +50,48 @@ pub(crate) fn typos_of(
         sentences.extend(likely_typos(policy, cluster).into_iter().map(|words| words + "."));
     }
     sentences
+}
+
+/// Marks each port's number of a cut on which no machine of the cluster listens. It marks none unless all machines answer.
+pub(super) fn mark_ports_without_a_server(
+    rules: &mut [WrittenRule],
+    policy: &Policy,
+    cluster: &Inventory,
+    ask: Ask<'_>,
+) {
+    let cluster = cluster.with_lab_machines();
+    let mut numbers = numbers(policy, Some(&cluster));
+    numbers.retain(|number| !number.is_exception && !number.is_named);
+    retain_unknown(&mut numbers, Some(&cluster));
+    let hosts: BTreeSet<&Target> = cluster.machines().into_iter().map(|machine| &machine.transport).collect();
+    for protocol in [Protocol::Tcp, Protocol::Udp, Protocol::Any] {
+        let numbers: Vec<_> = numbers.iter().filter(|number| number.protocol == protocol).collect();
+        if numbers.is_empty() {
+            continue;
+        }
+        let Some(used) = UsedPorts::on(&hosts, protocol, ask).filter(|used| used.unasked.is_empty()) else {
+            continue;
+        };
+        for number in numbers.into_iter().filter(|number| !has_any(&used.ports, number.range)) {
+            let rules = rules.iter_mut().filter(|rule| rule.rule == number.origin && !rule.may_be_idle);
+            for entry in rules.flat_map(|rule| &mut rule.entries) {
+                entry.has_no_server |= entry.ports == [number.range];
+            }
+        }
+    }
+}
+
+/// Removes the numbers that the inventory knows as those of a server of TCP.
+fn retain_unknown(numbers: &mut Vec<Number>, cluster: Option<&Inventory>) {
+    let known = cluster.map_or_default(ports_of_inventory);
+    let own_ports: BTreeSet<u16> =
+        cluster.iter().flat_map(|it| &it.system).flat_map(|it| it.ports.values()).copied().collect();
+    // The ports of `[system]` can be those of UDP.
+    numbers.retain(|number| {
+        number.protocol == Protocol::Udp
+            || has_any(&own_ports, number.range)
+            || !has_any(&known, number.range)
+    });
 }
 
 /// Returns a sentence for each port of a policy on which no machine of the cluster listens. Without a cluster, `targets` are asked.
@@ -65,14 +110,7 @@ fn unused_ports(
         .map(|number| number.range)
         .collect();
     let known = cluster.map_or_default(ports_of_inventory);
-    let own_ports: BTreeSet<u16> =
-        cluster.iter().flat_map(|it| &it.system).flat_map(|it| it.ports.values()).copied().collect();
-    // The ports of `[system]` can be those of UDP.
-    numbers.retain(|number| {
-        number.protocol == Protocol::Udp
-            || has_any(&own_ports, number.range)
-            || !has_any(&known, number.range)
-    });
+    retain_unknown(&mut numbers, cluster);
     let machines = cluster.into_iter().flat_map(Inventory::machines).map(|machine| &machine.transport);
     let hosts: BTreeSet<&Target> = machines.chain(targets.iter().copied()).collect();
     let mut sentences = Vec::new();
@@ -122,7 +160,14 @@ fn numbers(policy: &Policy, cluster: Option<&Inventory>) -> Vec<Number> {
                 _ => continue,
             };
             let part = policy.part(terms.origin);
-            numbers.push(Number { part, protocol: terms.protocol, range, is_exception, is_named });
+            numbers.push(Number {
+                part,
+                origin: terms.origin,
+                protocol: terms.protocol,
+                range,
+                is_exception,
+                is_named,
+            });
         }
     }
     numbers
@@ -189,7 +234,10 @@ fn in_words(number: &Number, used: &UsedPorts, has_cluster: bool) -> Option<Stri
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::{cluster::Timings, policy::parse};
+    use netsplit_model::{
+        cluster::Timings,
+        policy::{Roles, Targets, parse, resolve},
+    };
 
     fn cluster() -> Inventory {
         let node = |last: u8| {
@@ -255,6 +303,26 @@ mod tests {
             let said = unused_ports(&policy, Some(&cluster()), &[], &|on, lookup| Ok(answer(on, lookup)));
             assert_eq!(said, Vec::from_iter(expected.map(|end| format!("rule 1 {end}"))), "{keys}");
         }
+    }
+
+    #[test]
+    fn a_cut_marks_its_ports_without_a_server_if_all_machines_answer() {
+        let marked = |keys: &str, ask: Ask<'_>| {
+            let (policy, cluster, roles) = (policy(keys), cluster(), Roles::default());
+            let targets = Targets { cluster: Some(&cluster), local: Target::Local };
+            let plan = resolve(&policy, &targets, &roles).unwrap();
+            let mut rules = policy.as_written(&plan, &targets, &roles);
+            mark_ports_without_a_server(&mut rules, &policy, &cluster, ask);
+            let marked = rules[0].entries.iter().filter(|entry| entry.has_no_server);
+            marked.map(|entry| entry.written.clone()).collect::<Vec<_>>().join(" ")
+        };
+        let all_answer = |on: &Target, lookup: &Lookup| Ok(answer(on, lookup));
+        assert_eq!(marked("ports = [5432, 6432, 6423, 53]", &all_answer), "6423 53");
+        assert_eq!(marked("ports = [5432, 6423]\nmust_hit = false", &all_answer), "");
+        let one_is_down = |on: &Target, lookup: &Lookup| {
+            if on.to_string() == "ssh:db2" { Err("down".to_owned()) } else { Ok(answer(on, lookup)) }
+        };
+        assert_eq!(marked("ports = [5432, 6432]", &one_is_down), "");
     }
 
     #[test]

@@ -1,14 +1,17 @@
 //! What a run has not checked, although a reader could take its PASS for that. Each entry stands only in the runs to which it can apply.
 
+mod entry;
+
+pub(super) use entry::NotChecked;
+
 use std::collections::BTreeSet;
 
 use super::{findings::Findings, recorded::RecordedRun};
 use netsplit_model::{
     cluster::Target,
-    document::in_a_row,
     events::{
         AppPlan, AppRounds, CutLinks, Event, FaultEnded, HeldAddresses, Host, HostRuns, Hosts, LastingFault,
-        NodeRole, PathUse, PoolerState, ProxyView, ServerState, StoreMember,
+        PathUse, PoolerState, ProxyView, ServerState, StoreMember,
     },
     system::SystemKind,
 };
@@ -20,19 +23,15 @@ const PGBOUNCER_PORT: &str = "6432";
 /// fewer seconds than this.
 const USUAL_DELAY_S: f64 = 10.0;
 
-/// Returns words that can follow "Not checked:".
-pub(super) fn of_run(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
+pub(super) fn of_run(run: &RecordedRun<'_>, findings: &Findings) -> Vec<NotChecked> {
     let Some(environment) = run.environment else { return Vec::new() };
     let mut all = Vec::new();
     if run.recording.is_some() {
-        all.push("whether a fault is still in force, which can show only at the next failover".to_owned());
+        all.push(NotChecked::FaultStillInForce);
     }
     // On a lab, the agent sees each machine, and warns of any NAT.
     if environment.lab.is_none() && !run.rules.is_empty() {
-        all.push(
-            "a way around the cut by NAT on another machine or in eBPF, or by a rule that was soon removed"
-                .to_owned(),
-        );
+        all.push(NotChecked::WayAroundElsewhere);
     }
     all.extend(unwatched_servers(run, findings));
     all.extend(of_applications(run));
@@ -50,30 +49,29 @@ fn hosts<'r>(run: &RecordedRun<'r>) -> &'r [Host] {
     run.ordered.iter().find_map(|event| event.after::<Hosts>()).map_or(&[], |all| &all.hosts)
 }
 
-/// The cluster counts as healthy without these.
-fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
+fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<NotChecked> {
     let mut all = Vec::new();
     let has_patroni = run.environment.is_some_and(|environment| environment.kind() == SystemKind::Patroni);
     let members = hosts(run).iter().filter(|host| host.with_etcd || host.runs == HostRuns::Etcd).count();
     let is_member = |event: &Event| matches!(event.after(), Some(StoreMember::Follows | StoreMember::Leads));
     if has_patroni && members > seen_machines(run, is_member).max(1) {
-        all.push("whether each member of the DCS works, which `netsplit paths` tries".to_owned());
+        all.push(NotChecked::StoreMembers);
     }
     let is_proxy = |event: &Event| event.after::<Option<ProxyView>>().is_some_and(Option::is_some);
     if count_proxies(run) > seen_machines(run, is_proxy).max(1) {
-        all.push("the state of each HAProxy, because netsplit could not read all".to_owned());
+        all.push(NotChecked::Proxies);
     }
     let holds_an_address = |event: &Event| {
         event.after::<Option<HeldAddresses>>().is_some_and(|held| held.iter().any(|held| !held.0.is_empty()))
     };
     if seen_machines(run, holds_an_address) > 0 {
-        all.push("whether another machine could take the virtual address over at the end".to_owned());
+        all.push(NotChecked::NextHolderOfTheAddress);
     }
-    all.extend(unwatched_poolers(run, findings).map(str::to_owned));
+    all.extend(unwatched_poolers(run, findings));
     // A primary lists a standby for up to a minute after its end.
-    let outside: Vec<_> = outside_standbys(&run.ordered).iter().map(|name| format!("`{name}`")).collect();
-    if !outside.is_empty() {
-        all.push(format!("what became of {}, outside the inventory", in_a_row(outside, "and")));
+    let names: Vec<_> = outside_standbys(&run.ordered).into_iter().collect();
+    if !names.is_empty() {
+        all.push(NotChecked::OutsideStandbys { names });
     }
     all
 }
@@ -97,97 +95,70 @@ fn count_proxies(run: &RecordedRun<'_>) -> usize {
     proxies.len()
 }
 
-fn unwatched_poolers(run: &RecordedRun<'_>, findings: &Findings) -> Option<&'static str> {
+fn unwatched_poolers(run: &RecordedRun<'_>, findings: &Findings) -> Option<NotChecked> {
     if run.ordered.iter().any(|event| event.after::<PoolerState>().is_some()) {
         return None;
     }
     let mut routes = findings.clients.iter().flat_map(|client| &client.route);
     if routes.any(|route| route.contains(PGBOUNCER_PORT)) {
-        return Some("the poolers of the nodes; set `pgbouncer` in the inventory");
+        return Some(NotChecked::PoolersOfNodes);
     }
     let has_haproxy = run.ordered.iter().any(|event| event.after::<ServerState>().is_some());
-    (has_haproxy && run.environment?.lab.is_none())
-        .then_some("poolers behind HAProxy; if the nodes have any, set `pgbouncer` in the inventory")
+    (has_haproxy && run.environment?.lab.is_none()).then_some(NotChecked::PoolersBehindProxy)
 }
 
-fn of_applications(run: &RecordedRun<'_>) -> Vec<String> {
+fn of_applications(run: &RecordedRun<'_>) -> Vec<NotChecked> {
     let mut all = Vec::new();
     for plan in run.ordered.iter().filter_map(|event| event.after::<AppPlan>()) {
         let name = &plan.application;
         let mut rounds = run.ordered.iter().filter_map(|event| event.after::<AppRounds>());
         all.push(if plan.probe.is_none() {
-            format!("whether {name} works again, because it has no probe")
+            NotChecked::ApplicationWithoutProbe { name: name.clone() }
         } else if rounds.any(|round| round.application == *name) {
-            format!("a worker of {name} that stops without output, and a failure after the run")
+            NotChecked::SilentWorker { application: name.clone() }
         } else {
-            format!("the connections and workers of {name} that its probe did not use, and a failure after the run")
+            NotChecked::UnprobedWorkers { application: name.clone() }
         });
     }
     all
 }
 
 /// Each driver has its own rules for when it tries the next host, and for how it learns a host's role.
-fn list_of_hosts(findings: &Findings) -> Option<String> {
+fn list_of_hosts(findings: &Findings) -> Option<NotChecked> {
     let figures = &findings.figures;
     if figures.outage.value < Some(WRITE_PAUSE.as_secs_f64()) || !figures.applications.is_empty() {
         return None;
     }
     let mut routes = findings.clients.iter().filter(|client| client.counts).flat_map(|client| &client.route);
     routes.find(|route| route.contains(','))?;
-    Some("your driver, which can choose among the hosts in another way; `--app` tests it".to_owned())
+    Some(NotChecked::OwnDriver)
 }
 
 /// A system of commands shows only what its commands say.
-fn of_commands(run: &RecordedRun<'_>, findings: &Findings) -> Vec<String> {
+fn of_commands(run: &RecordedRun<'_>, findings: &Findings) -> Vec<NotChecked> {
+    let Some(diverged) = &findings.figures.diverged else { return Vec::new() };
     let mut all = Vec::new();
-    if findings.figures.split_brain.value == Some(0.0)
-        && let Some(node) = leader_without_an_answer(run)
-    {
-        all.push(format!("a split brain while `role` failed on {node}, if that command needs a majority"));
+    if diverged.at_least && diverged.accepted == Accepted::Yes {
+        all.push(NotChecked::DataOfAllNodes { why: diverged.rests_on.clone() });
     }
-    if let Some(diverged) = &findings.figures.diverged {
-        if diverged.at_least && diverged.accepted == Accepted::Yes {
-            all.push(format!("whether all nodes have the same data: {}", diverged.rests_on));
-        }
-        if diverged.value == Some(0.0) {
-            all.push(
-                "whether `read` asks only its own node; if not, nodes that differ look the same".to_owned(),
-            );
-        }
-        if run.accept.recovery.is_some() {
-            all.push(
-                "how long a node lagged before the end, which the time of recovery leaves out".to_owned(),
-            );
-        }
+    if diverged.value == Some(0.0) {
+        all.push(NotChecked::ReadAsksItsOwnNode);
+    }
+    if run.accept.recovery.is_some() {
+        all.push(NotChecked::LagBeforeTheEnd);
     }
     all
 }
 
-/// Returns a leader that counted as down in a run with only cuts, so that its server still ran.
-fn leader_without_an_answer<'r>(run: &RecordedRun<'r>) -> Option<&'r str> {
-    if run.rules.is_empty() || run.steps.iter().any(|step| step.action.is_some()) {
-        return None;
-    }
-    let mut leaders = Vec::new();
-    for event in &run.ordered {
-        match (event.after::<NodeRole>(), event.node.as_deref()) {
-            (Some(NodeRole::Leader), Some(node)) => leaders.push(node),
-            (Some(NodeRole::Down(_)), Some(node)) if leaders.contains(&node) => return Some(node),
-            _ => {}
-        }
-    }
-    None
-}
-
 /// A tight limit on `stranded` promises more than that figure can show.
-fn short_partial_outage(findings: &Findings) -> Option<String> {
+fn short_partial_outage(findings: &Findings) -> Option<NotChecked> {
     let stranded = findings.figures.stranded.as_ref()?;
     let is_tight = stranded.limit? < USUAL_DELAY_S && stranded.accepted == Accepted::Yes;
-    is_tight.then(|| "a partial outage that is hardly longer than a client's timeout".to_owned())
+    is_tight.then_some(NotChecked::ShortPartialOutage)
 }
 
 /// A namespace or a container keeps its host's page cache. That matters if the node leads after its loss of power.
-fn disk_cache(run: &RecordedRun<'_>, findings: &Findings) -> Option<String> {
+fn disk_cache(run: &RecordedRun<'_>, findings: &Findings) -> Option<NotChecked> {
     findings.figures.lost_writes.value?;
     let last = View::after(run.ordered.iter().copied());
     let mut nodes = Vec::new();
@@ -204,5 +175,5 @@ fn disk_cache(run: &RecordedRun<'_>, findings: &Findings) -> Option<String> {
     if nodes.is_empty() {
         return None;
     }
-    Some(format!("the loss of the disk cache of {}, which a real loss of power adds", in_a_row(nodes, "and")))
+    Some(NotChecked::DiskCache { nodes: nodes.into_iter().map(str::to_owned).collect() })
 }

@@ -1,0 +1,47 @@
+//! Gives the warnings of a run, and what it has not checked, their consequences for the verdict.
+
+use super::{Ground, findings::Findings, not_checked::NotChecked, recorded::RecordedRun};
+use netsplit_model::{accept::TimeLimit, consequence::Consequence};
+use netsplit_record::Accepted;
+
+/// A warning is a doubt about the fault. What was not checked is one about the recovery, or about the nodes' data.
+pub(super) fn weigh(run: &RecordedRun<'_>, not_checked: &[NotChecked], findings: &mut Findings) {
+    if !run.defaults.caveats_decide {
+        return;
+    }
+    // The rules of a run that ended early may have had no time for a hit.
+    if run.error().is_none() && !run.is_aborted {
+        for warning in &findings.figures.warnings {
+            let said = format!("{}; {}", warning.fact(), warning.next_step());
+            worsen(&mut findings.grounds.fault, warning.consequence(), said);
+        }
+    }
+    for entry in not_checked {
+        if let NotChecked::DataOfAllNodes { .. } = entry {
+            if let Some(diverged) = findings.figures.diverged.as_mut().filter(|figure| figure.limit.is_some())
+            {
+                diverged.accepted = diverged.accepted.max(accepted(entry.consequence()));
+            }
+        } else if run.accept.recovery != Some(TimeLimit::Any) {
+            let said = format!(
+                "netsplit has not checked {entry}; `recovery = \"any\"` in [accept] does without that"
+            );
+            worsen(&mut findings.grounds.recovery, entry.consequence(), said);
+        }
+    }
+}
+
+fn worsen(ground: &mut Ground, consequence: Consequence, said: String) {
+    let holds = accepted(consequence);
+    if holds > ground.holds {
+        *ground = Ground { holds, said };
+    }
+}
+
+fn accepted(consequence: Consequence) -> Accepted {
+    match consequence {
+        Consequence::Note => Accepted::Yes,
+        Consequence::Unknown => Accepted::Unknown,
+        Consequence::Harm | Consequence::Invalid => Accepted::No,
+    }
+}

@@ -66,7 +66,7 @@ pub use figures::{
 pub use groups::{
     Group, by_group, in_any_group, leaders_of_groups, named_by_group, role_in_groups, transitions_of_all,
 };
-pub use health::{Health, Hopeless, health, lacks_for_a_fault, lacks_now};
+pub use health::{Checkup, Health, Hopeless, health, lacks_for_a_fault, lacks_now};
 pub use history::{ClientHistory, History, RoleHistory, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};

@@ -9,7 +9,8 @@ use netsplit_model::{
     cluster::{PatroniSetup, Server},
     events::{
         ClusterView, CommandResult, Environment, EtcdState, Event, EventKind, Inside, InsideState, MemberKey,
-        NodeRole, Observation, PodState, PortState, RestState, ServerState, Standbys, WalReceiver, Writable,
+        NodeRole, Observation, PodState, PortState, RestState, ServerState, Standbys, TimelineHistory,
+        WalReceiver, Writable,
     },
     policy::Roles,
     system::SystemKind,
@@ -48,6 +49,10 @@ pub struct View {
     pub replication: BTreeMap<String, Option<Standbys>>,
     /// Whether each PostgreSQL says that it receives WAL; `None` if it does not answer.
     pub receivers: BTreeMap<String, Option<WalReceiver>>,
+    /// The history of each PostgreSQL's timeline, as it was last read.
+    pub histories: BTreeMap<String, TimelineHistory>,
+    /// The standbys that have replayed more WAL than their source has.
+    pub ahead_of_source: BTreeSet<String>,
     /// Whether etcd answers the observer.
     pub etcd: Option<bool>,
     /// The members that never take over, by Patroni's tags.
@@ -79,6 +84,8 @@ impl View {
                 | EventKind::List
                 | EventKind::Replication
                 | EventKind::Receiver
+                | EventKind::TimelineHistory
+                | EventKind::AheadOfSource
                 | EventKind::MemberKey
                 | EventKind::Rest
                 | EventKind::Port
@@ -172,6 +179,9 @@ impl View {
             Observation::Port(port) => drop(self.ports.insert(node, port.after.clone())),
             Observation::Replication(from) => drop(self.replication.insert(node, from.after.clone())),
             Observation::Receiver(own) => drop(self.receivers.insert(node, own.after)),
+            Observation::TimelineHistory(own) => drop(self.histories.insert(node, own.after.clone())),
+            Observation::AheadOfSource(is) if is.after.0 => drop(self.ahead_of_source.insert(node)),
+            Observation::AheadOfSource(_) => drop(self.ahead_of_source.remove(&node)),
             Observation::Process(process) => {
                 self.processes.insert((node, process.after.server), process.after.pid);
             }

@@ -87,7 +87,7 @@ pub use {
     environment::MadeFrom,
     fencing::{KnownFencing, KnownFencings, SilentHost, TO_SWITCH_OFF, name_in_the_inventory},
     pair::{InSite, PairedSite},
-    postgres::WalReplay,
+    postgres::{AheadOfSource, TimelineEnd, TimelineHistory, WalReplay},
     step::{Revision, StepEffect, StepEffects},
 };
 
@@ -223,6 +223,12 @@ kinds! {
     /// The logical slots of PostgreSQL on `node`. A server that has never had one has no such event.
     #[doc(hidden)]
     LogicalSlots(LogicalSlots),
+    /// The history of the WAL timeline of PostgreSQL on `node`. There is none for timeline 1, or if netsplit may not read the file.
+    #[doc(hidden)]
+    TimelineHistory(TimelineHistory),
+    /// Whether the standby on `node` has WAL that its source lacks. A server that has never had any has no such event.
+    #[doc(hidden)]
+    AheadOfSource(AheadOfSource),
     /// PostgreSQL on `node` is still shutting down. `null` when that is over.
     #[doc(hidden)]
     Stopping(Option<Stopping>),

@@ -231,6 +231,33 @@ pub struct WalReplay {
 
 impl Payload for WalReplay {}
 
+/// The ancestors of a server's WAL timeline, as its history file lists them.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct TimelineHistory {
+    /// The server's timeline.
+    pub timeline: u32,
+    /// The timelines from which it descends, the oldest first.
+    pub ancestors: Vec<TimelineEnd>,
+}
+
+/// The position at which a promotion left a timeline.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct TimelineEnd {
+    /// The timeline that ended.
+    pub timeline: u32,
+    /// The position at which the next timeline begins.
+    pub at: WalPosition,
+}
+
+impl Payload for TimelineHistory {}
+
+/// Whether a standby has replayed more WAL than the server from which it streams has. It then gets no new row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct AheadOfSource(pub bool);
+
+impl Payload for AheadOfSource {}
+
 /// The standbys that stream from a server, by name.
 pub type Standbys = BTreeMap<String, Streaming>;
 

@@ -16,6 +16,8 @@ pub fn watched_by(event: &Event) -> Option<Watched> {
         | Observation::Lsn(_)
         | Observation::Replay(_)
         | Observation::LogicalSlots(_)
+        | Observation::TimelineHistory(_)
+        | Observation::AheadOfSource(_)
         | Observation::Replication(_)
         | Observation::Receiver(_) => Watched::State(node()?),
         Observation::Addresses(_) => Watched::Addresses(node()?),

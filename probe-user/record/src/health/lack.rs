@@ -3,9 +3,9 @@
 use std::{net::IpAddr, time::Duration};
 
 use super::servers::{ServerFailure, SharedServer};
-use crate::Unseen;
+use crate::{Unseen, View};
 use netsplit_model::{
-    events::{CommandResult, NodeRole, PortState, RestState},
+    events::{CommandResult, NodeRole, PortState, RestState, TimelineEnd},
     system::SystemKind,
 };
 
@@ -72,11 +72,25 @@ impl<'a> Lack<'a> {
     pub(super) fn of_node(node: &'a str, lack: NodeLack<'a>) -> Self {
         Self::Node { node, lacks: vec![lack] }
     }
+
+    /// Returns whether netsplit only fails to see something in this view. Every other lack was seen to be wrong.
+    pub(super) fn is_unseen(&self, view: &View) -> bool {
+        match self {
+            Self::Cluster(ClusterLack::LeaderKeyUnread) | Self::Unseen { .. } => true,
+            // A node whose role is unknown can be the leader.
+            Self::Cluster(ClusterLack::NoLeader) => {
+                view.roles.iter().any(|(_, role)| matches!(role, NodeRole::Unknown(_)))
+            }
+            Self::Node { lacks, .. } => matches!(lacks[..], [NodeLack::NotSeenYet]),
+            Self::NotUp { role, .. } => matches!(role, NodeRole::Unknown(_)),
+            Self::NotReady { result, .. } => result.exit.is_none(),
+            _ => false,
+        }
+    }
 }
 
 /// What a cluster lacks that is no matter of a single node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ClusterLack {
     NoLeader,
     SeveralLeaders { nodes: Vec<String> },
@@ -141,6 +155,16 @@ pub(super) enum NodeLack<'a> {
     NotCaughtUpYet,
     /// It has WAL on the leader's timeline that the leader has not written.
     BeyondLeader,
+    /// Its timeline is neither the leader's nor an ancestor of that, although it can have the same number.
+    OtherHistory {
+        timeline: u32,
+    },
+    /// It has replayed its timeline beyond the position at which the leader's history leaves that.
+    BeyondFork {
+        end: TimelineEnd,
+    },
+    /// It has replayed more WAL than the server from which it streams has.
+    AheadOfSource,
     /// Its pgbouncer answered before the fault.
     SilentPooler,
     /// No client of its pgbouncer waited before the fault.

@@ -3,6 +3,7 @@
 //! The rules return the types of `lack`, and only `words` turns those into sentences.
 
 mod baseline;
+mod checkup;
 mod hopeless;
 mod lack;
 mod patroni;
@@ -10,10 +11,12 @@ mod pooler;
 mod recovery;
 mod servers;
 mod system;
+mod timelines;
 mod words;
 mod work;
 
 pub use baseline::lacks_for_a_fault;
+pub use checkup::Checkup;
 pub use hopeless::Hopeless;
 pub use lack::ClusterLack;
 pub use recovery::{Health, WorkInWords, health};

@@ -50,6 +50,7 @@ impl Healthy for Postgres {
         if view.roles.of(node) == Some(&NodeRole::Follower) && view.denies_streaming(node) {
             lacks.push(Lack::of_node(node, NodeLack::NotStreaming));
         }
+        lacks.extend(view.lack_of_history(node).map(|lack| Lack::of_node(node, lack)));
         lacks
     }
 }
@@ -147,11 +148,12 @@ impl View {
         if self.standby_cluster && leader == Some(node) && !self.replays(node) {
             lacks.push(NodeLack::NotReplaying);
         }
+        lacks.extend(self.lack_of_history(node));
         lacks
     }
 
     /// Returns whether a standby streams as far as netsplit watches that, or need not stream.
-    fn counts_as_streaming(&self, standby: &str, leader: &str) -> bool {
+    pub(super) fn counts_as_streaming(&self, standby: &str, leader: &str) -> bool {
         if self.replication.is_empty() || self.nostream.contains(standby) {
             return true;
         }
@@ -184,6 +186,11 @@ impl View {
     fn replays(&self, leader: &str) -> bool {
         let listed = self.list.iter().flat_map(|list| &list.members);
         let mut replaying = listed.filter(|(_, member)| REPLAYING.contains(&&*member.state)).peekable();
-        replaying.peek().is_none() || replaying.any(|(name, _)| name == leader)
+        if replaying.peek().is_some() {
+            return replaying.any(|(name, _)| name == leader);
+        }
+        // No other member shows what this version lists, so the word of the only one counts.
+        let is_alone = self.list.as_ref().is_some_and(|list| list.members.len() == 1);
+        !(is_alone && self.denies_streaming(leader))
     }
 }

@@ -10,6 +10,7 @@ use crate::{
 use netsplit_model::{
     clients::APP,
     clock::BootInstant,
+    consequence::Consequence,
     events::{Checkpoint, Event, GapCause, NodeRole, Watched, WriteOutcome},
 };
 
@@ -223,6 +224,8 @@ pub struct WorkInWords {
     pub pending: Vec<String>,
     /// What counts as healthy although it has shown no work.
     pub unchecked: Vec<String>,
+    /// Whether one of those leaves the recovery unknown.
+    pub has_doubt: bool,
 }
 
 impl WorkInWords {
@@ -234,6 +237,7 @@ impl WorkInWords {
             lacks: in_words(&work.lacks),
             pending: in_words(&work.pending),
             unchecked: in_words(&work.unchecked),
+            has_doubt: work.unchecked.iter().any(|one| one.consequence() != Consequence::Note),
         }
     }
 }

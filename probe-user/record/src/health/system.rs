@@ -133,6 +133,24 @@ impl View {
         self.lacks_of_pods().chain(of_cluster).chain(of_nodes).collect()
     }
 
+    /// Returns what is seen to be wrong with one node, in words without its name. Returns nothing for a node that is not seen.
+    pub fn lacks_of_node(&self, node: &str) -> Vec<String> {
+        let mut words = Vec::new();
+        if self.unseen.contains(node) {
+            return words;
+        }
+        for lack in rules(self.kind).node_lacks(self, node) {
+            match lack {
+                _ if lack.is_unseen(self) => {}
+                Lack::Node { lacks, .. } => words.extend(in_words(&lacks)),
+                Lack::NotUp { role, .. } => words.push(format!("it is {role}")),
+                Lack::NotReady { result, .. } => words.push(format!("it is not ready: {}", result.outcome())),
+                other => words.push(other.to_string()),
+            }
+        }
+        words
+    }
+
     /// Returns what the cluster lacks that is no matter of a single node.
     pub fn lacks_as_a_whole(&self, nodes: &[&str]) -> Vec<String> {
         in_words(&self.cluster_lacks(nodes))

@@ -121,6 +121,17 @@ impl fmt::Display for NodeLack<'_> {
             Self::BeyondLeader => f.write_str(
                 "its WAL is ahead of the primary's, so it has another history and gets no new row",
             ),
+            Self::OtherHistory { timeline } => {
+                write!(f, "its WAL timeline {timeline} is not in the leader's history, so it gets no new row")
+            }
+            Self::BeyondFork { end } => write!(
+                f,
+                "it has replayed WAL timeline {} beyond {}, where the leader left that timeline, so it gets no new row",
+                end.timeline, end.at.0
+            ),
+            Self::AheadOfSource => {
+                f.write_str("its WAL is ahead of the server from which it streams, so it gets no new row")
+            }
             Self::NotCaughtUpYet => f.write_str("it has not been seen to catch up yet"),
         }
     }

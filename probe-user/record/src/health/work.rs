@@ -21,6 +21,7 @@ use crate::{
 use netsplit_model::{
     clients::{ClientPlan, Counts, Does, Session},
     clock::BootInstant,
+    consequence::Consequence,
     events::{Checkpoint, Event, EventKind, GapCause, Watched, WriteOutcome},
 };
 
@@ -51,6 +52,18 @@ pub(super) enum Unchecked<'a> {
     NotWatched { node: &'a str },
     DidNotFollowBefore { node: &'a str },
     PausedBefore { node: &'a str },
+}
+
+impl Unchecked<'_> {
+    pub(super) const fn consequence(&self) -> Consequence {
+        match self {
+            Self::NotWatched { .. } => Consequence::Unknown,
+            // No standby lacks any WAL, or the node is as it was before the fault.
+            Self::NoWalMoved | Self::DidNotFollowBefore { .. } | Self::PausedBefore { .. } => {
+                Consequence::Note
+            }
+        }
+    }
 }
 
 /// The moments that the work is judged by.
@@ -85,6 +98,45 @@ impl<'a> Work<'a> {
             work.add_other_histories(view, &Wal::of(ordered, &Coverage::of(ordered)), nodes, last.boot_ns);
         }
         work
+    }
+
+    /// Returns whether the standbys receive their leader's WAL at `now`, whatever they did before. It needs no client.
+    pub(super) fn at_present(view: &View, wal: &Wal, nodes: &[&'a str], now: BootInstant) -> Self {
+        let mut work = Self::default();
+        work.add_other_histories(view, wal, nodes, now);
+        // A node that is down or does not stream has its lack already.
+        if work.has_failed() || !view.healthy(nodes) {
+            return work;
+        }
+        let Some(leader) = view.holder() else { return work };
+        let Some(of_leader) = seen_wal(view, wal, leader, now) else { return work };
+        for &node in nodes.iter().filter(|node| **node != leader && !view.nostream.contains(**node)) {
+            if let Some(standby) = seen_wal(view, wal, node, now) {
+                work.add_standstill(node, &standby.received, of_leader.received.on_last_timeline(), now);
+            }
+        }
+        work
+    }
+
+    /// Adds a standby that receives nothing although its leader is ahead. One that lags and moves works.
+    fn add_standstill(
+        &mut self,
+        node: &'a str,
+        received: &Positions,
+        of_leader: &[Position],
+        now: BootInstant,
+    ) {
+        let Some(last) = received.0.last() else { return };
+        let Some(lacked) = of_leader.iter().rev().take_while(|needed| !last.has(needed)).last() else {
+            return;
+        };
+        let length = now.since(lacked.at);
+        if length.min(now.since(last.at)) >= STANDSTILL {
+            let lack = NodeLack::Behind { stage: WalStage::Received, length, is_paused: false };
+            self.lacks.push(Lack::of_node(node, lack));
+        } else if !received.has_moved() {
+            self.pending.push(Lack::of_node(node, NodeLack::NotCaughtUpYet));
+        }
     }
 
     /// Returns the work of these nodes from a moment until the clients end. `ordered` must be in order.
@@ -215,16 +267,23 @@ impl<'a> Work<'a> {
         }
     }
 
+    /// Adds the standbys whose positions show another history than the leader's. The view knows those that the servers' own words show.
+    ///
     /// Two promotions can make two timelines with one number. A standby on the longer one lists `streaming`, and receives nothing.
     fn add_other_histories(&mut self, view: &View, wal: &Wal, nodes: &[&'a str], now: BootInstant) {
-        let seen = |node: &str| {
-            view.inside_now(node)?.as_ref()?;
-            wal.nodes.get(node).filter(|it| !it.is_left && it.is_seen_between(now - STANDSTILL, now))
-        };
+        let seen = |node: &str| seen_wal(view, wal, node, now);
         let Some(leader) = view.holder().and_then(seen) else { return };
         let of_leader = leader.received.on_last_timeline();
-        for &node in nodes {
-            let Some(last) = seen(node).and_then(|standby| standby.received.0.last()) else { continue };
+        for &node in nodes.iter().filter(|node| view.lack_of_history(node).is_none()) {
+            let Some(standby) = seen(node) else { continue };
+            if let Some(replayed) = standby.replayed.0.last()
+                && now.since(replayed.at) >= STANDSTILL
+                && let Some(end) = view.fork_before(node, replayed)
+            {
+                self.lacks.push(Lack::of_node(node, NodeLack::BeyondFork { end: end.clone() }));
+                continue;
+            }
+            let Some(last) = standby.received.0.last() else { continue };
             // A leader that has not moved for a while is still at its last position.
             let at_rest = of_leader.last().filter(|_| now.since(last.at) >= STANDSTILL);
             if last.first_later(of_leader).or(at_rest).is_some_and(|primary| last.is_beyond(primary)) {
@@ -436,6 +495,12 @@ impl NodeWal {
     }
 }
 
+/// Returns the WAL of a node that answers, and that netsplit has seen for long enough to know whether it stands still.
+fn seen_wal<'w>(view: &View, wal: &'w Wal, node: &str, now: BootInstant) -> Option<&'w NodeWal> {
+    view.inside_now(node)?.as_ref()?;
+    wal.nodes.get(node).filter(|own| !own.is_left && own.is_seen_between(now - STANDSTILL, now))
+}
+
 /// Returns how far a standby took the leader's WAL before the fault. `None` if it did not even receive it.
 fn stage_before_the_fault(standby: &NodeWal, leader: Option<&NodeWal>, moments: Moments) -> Option<WalStage> {
     let of_leader = leader.map_or(&[][..], |leader| leader.received.until(moments.baseline));
@@ -480,4 +545,16 @@ fn first_write_since(ordered: &[&Event], from: BootInstant) -> Option<BootInstan
         let counts = write.outcome == WriteOutcome::Acknowledged && began(event, write.took_ms) >= from;
         counts.then_some(event.boot_ns)
     })
+}
+
+#[test]
+fn each_kind_of_unchecked_work_has_its_consequence() {
+    for (unchecked, consequence) in [
+        (Unchecked::NotWatched { node: "a" }, Consequence::Unknown),
+        (Unchecked::NoWalMoved, Consequence::Note),
+        (Unchecked::DidNotFollowBefore { node: "a" }, Consequence::Note),
+        (Unchecked::PausedBefore { node: "a" }, Consequence::Note),
+    ] {
+        assert_eq!(unchecked.consequence(), consequence, "{unchecked}");
+    }
 }

@@ -10,6 +10,8 @@
 //! The same query returns the standbys that stream from this server, whatever its role: a standby may have standbys of
 //! its own. It also returns whether this server streams itself, because a primary can list a dead standby for a minute.
 //!
+//! The history of the server's timeline is read once for each session and timeline.
+//!
 //! The query is prepared once for each session, because planning it costs more than running it. It is one statement, so
 //! all its values are from the same moment.
 //!
@@ -24,6 +26,7 @@ use tokio_postgres::SimpleQueryRow;
 use super::{
     paced::Paced,
     session::{OpenError, PostgresSession, StatementError},
+    timelines::{IS_AHEAD_OF_SOURCE, history_of},
 };
 use crate::{
     access::{Access, OBSERVER, PostgresLogin},
@@ -34,8 +37,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{LogLocation, Node, Server},
     events::{
-        Inside, InsideState, LogicalSlots, NodeRole, ServerLine, SmartShutdown, Source, Standbys, Streaming,
-        Trouble, WalPosition, WalReceiver, WalReplay,
+        AheadOfSource, Inside, InsideState, LogicalSlots, NodeRole, ServerLine, SmartShutdown, Source,
+        Standbys, Streaming, TimelineHistory, Trouble, WalPosition, WalReceiver, WalReplay,
     },
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
@@ -73,6 +76,7 @@ pub(crate) const USABLE_SLOTS: &str = concat!("SELECT slot_name FROM ", usable_s
 /// same name, the one that streams counts, or else the younger one. A base backup is not a standby.
 ///
 /// The seventh column has what processes wait for, other than for work. The three before the last say how a standby replays.
+/// [`IS_AHEAD_OF_SOURCE`] follows as a further column.
 const PREPARE: &str = concat!("
 PREPARE netsplit_look AS
 SELECT pg_is_in_recovery(),
@@ -157,6 +161,8 @@ pub(crate) struct PostgresInside {
     outlived: u32,
     shutdown: Subject<SmartShutdown>,
     slots: Subject<LogicalSlots>,
+    history: Subject<TimelineHistory>,
+    ahead: Subject<AheadOfSource>,
     trouble: Subject<Trouble>,
 }
 
@@ -167,6 +173,8 @@ struct Asker {
     /// The highest timeline that this session has seen in recovery. The control file lags behind the received WAL, and
     /// a server in recovery never returns to an older timeline.
     followed: u32,
+    /// The timeline whose history this session has looked for.
+    with_history: Option<u32>,
 }
 
 /// What the observer reports of the server.
@@ -183,7 +191,7 @@ impl PostgresInside {
         let login = access.postgres().named(OBSERVER);
         Self {
             node: node.clone(),
-            asker: Asker { login, session: None, followed: 0 },
+            asker: Asker { login, session: None, followed: 0, with_history: None },
             states: States {
                 role: None,
                 inside: reporter.subject(Some(&node.name), Source::Postgres),
@@ -198,6 +206,8 @@ impl PostgresInside {
             outlived: 0,
             shutdown: reporter.optional(Some(&node.name), Source::Postgres),
             slots: reporter.optional(Some(&node.name), Source::Postgres),
+            history: reporter.optional(Some(&node.name), Source::Postgres),
+            ahead: reporter.optional(Some(&node.name), Source::Postgres),
             trouble: reporter.trouble(Some(&node.name), Source::Postgres),
         }
     }
@@ -225,7 +235,10 @@ impl PostgresInside {
         match answer {
             Some((_, Ok(row))) => {
                 self.outlived += 1;
-                return self.tell(&row);
+                if let Some(timeline) = self.tell(&row) {
+                    self.tell_history(timeline).await;
+                }
+                return;
             }
             Some((_, Err(OpenError::Down(_)))) => self.states.without_session(InsideState::Silent),
             Some((since, Err(OpenError::Own(why)))) => {
@@ -273,9 +286,21 @@ impl PostgresInside {
         None
     }
 
-    fn tell(&mut self, row: &SimpleQueryRow) {
+    /// Reports the history of the server's timeline. A rewind replaces the file, but it also ends the session.
+    async fn tell_history(&mut self, timeline: u32) {
+        let Some(session) = &self.asker.session else { return };
+        if self.asker.with_history.replace(timeline) != Some(timeline)
+            && let Some(history) = history_of(timeline, &self.node, session).await
+        {
+            self.history.saw(history);
+        }
+    }
+
+    /// Reports the server's answer, and returns its timeline.
+    fn tell(&mut self, row: &SimpleQueryRow) -> Option<u32> {
         let Some((mut inside, lsn, standbys)) = read(row) else {
-            return self.trouble.saw(format!("cannot read PostgreSQL's answer: {row:?}"));
+            self.trouble.saw(format!("cannot read PostgreSQL's answer: {row:?}"));
+            return None;
         };
         if inside.in_recovery {
             self.asker.followed = self.asker.followed.max(inside.timeline);
@@ -285,6 +310,10 @@ impl PostgresInside {
         if slots.is_some() || self.slots.is_known() {
             self.slots
                 .saw(LogicalSlots(slots.unwrap_or_default().split_whitespace().map(str::to_owned).collect()));
+        }
+        let is_ahead = row.try_get(12).ok().flatten() == Some("t");
+        if is_ahead || self.ahead.is_known() {
+            self.ahead.saw(AheadOfSource(is_ahead));
         }
         self.states.saw(BootInstant::now(), InsideState::Answers(inside.clone()));
         self.states.replication.saw(standbys);
@@ -315,6 +344,7 @@ impl PostgresInside {
             }
             self.waits_due = Instant::now() + LONG_WAIT;
         }
+        Some(inside.timeline)
     }
 }
 
@@ -364,9 +394,10 @@ impl Asker {
             tracing::debug!(?why, "PostgreSQL does not answer over its socket");
         })?;
         self.followed = 0;
+        self.with_history = None;
         let session = self.session.insert(session);
         let first = async {
-            session.run(PREPARE).await?;
+            session.run(&format!("{PREPARE}, {IS_AHEAD_OF_SOURCE}")).await?;
             session.run(LOOK).await
         };
         match first.await {

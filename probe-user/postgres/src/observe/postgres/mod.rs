@@ -14,3 +14,4 @@ pub(crate) mod port;
 pub(crate) mod refused_logins;
 pub(crate) mod session;
 pub(crate) mod stopping;
+pub(crate) mod timelines;

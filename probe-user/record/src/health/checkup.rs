@@ -1,0 +1,194 @@
+//! Whether a cluster is healthy now, with what netsplit does not see of it. `doctor`, `lab status` and `watch` end with this.
+
+use super::{
+    lack::{ClusterLack, Lack},
+    system::lack_of_writes,
+    words::in_words,
+    work::Work,
+};
+use crate::{Coverage, View, Wal, in_order, named_by_group, writing};
+use netsplit_model::{
+    clock::BootInstant,
+    cluster::{Inventory, Server},
+    consequence::Consequence,
+    events::{Event, Watched},
+    system::SystemKind,
+};
+
+/// The health of a cluster at one moment, by the rules of [`View::lacks`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Checkup {
+    /// What was seen to be wrong, in words.
+    pub lacks: Vec<String>,
+    /// What netsplit could not see, in words.
+    pub unseen: Vec<String>,
+}
+
+impl Checkup {
+    /// Judges a cluster by the events of its observers.
+    pub fn of(cluster: &Inventory, events: &[Event], now: BootInstant) -> Self {
+        let groups = cluster.groups();
+        let mut each = vec![(groups.first().copied(), Self::of_group(cluster, events, now))];
+        for &group in groups.iter().skip(1) {
+            let own: Vec<_> = events.iter().filter_map(|event| event.seen_by(group)).collect();
+            each.push((Some(group), Self::of_group(cluster, &own, now)));
+        }
+        let (lacks, unseen): (Vec<_>, Vec<_>) =
+            each.into_iter().map(|(group, own)| ((group, own.lacks), (group, own.unseen))).unzip();
+        Self { lacks: named_by_group(&lacks), unseen: named_by_group(&unseen) }
+    }
+
+    fn of_group(cluster: &Inventory, events: &[Event], now: BootInstant) -> Self {
+        let (ordered, nodes) = (in_order(events), cluster.names());
+        let mut view = View { kind: cluster.kind(), ..View::default() };
+        view.set_up(&cluster.setup());
+        for event in &ordered {
+            view.take(event);
+        }
+        let coverage = Coverage::of(&ordered);
+        let work = Work::at_present(&view, &Wal::of(&ordered, &coverage), &nodes, now);
+
+        let mut checkup = view.checkup(&nodes);
+        checkup.lacks.extend(in_words(&work.lacks));
+        checkup.lacks.extend(lack_of_writes(&ordered, view.kind).map(|lack| lack.to_string()));
+        checkup.unseen.extend(in_words(&work.pending));
+        for gap in coverage.all().iter().filter(|gap| gap.until.is_none() && hides_health(&gap.of)) {
+            checkup.unseen.push(Lack::Unseen { gap: gap.clone() }.to_string());
+        }
+        checkup.unseen.extend(unwatched_postgres(cluster, &view, &coverage));
+        // An inventory of plain nodes describes no cluster that could be healthy.
+        if let Some(why) = cluster.why_no_roles()
+            && view.kind != SystemKind::Nodes
+            && view.commands.is_empty()
+            && writing(&ordered).is_none()
+        {
+            checkup.unseen.push(format!("whether the cluster is healthy is unknown: {why}"));
+        }
+        checkup
+    }
+
+    /// Returns whether netsplit has seen all of the cluster, and nothing is wrong.
+    pub fn is_healthy(&self) -> bool {
+        self.lacks.is_empty() && self.unseen.is_empty()
+    }
+
+    pub fn consequence(&self) -> Consequence {
+        if !self.lacks.is_empty() {
+            Consequence::Harm
+        } else if !self.unseen.is_empty() {
+            Consequence::Unknown
+        } else {
+            Consequence::Note
+        }
+    }
+}
+
+impl View {
+    /// Divides what the view [lacks](Self::lacks) into what was seen to be wrong, and what was not seen.
+    pub fn checkup(&self, nodes: &[&str]) -> Checkup {
+        let mut checkup = Checkup::default();
+        for lack in self.lacking(nodes) {
+            if matches!(lack, Lack::Cluster(ClusterLack::LeaderKeyUnread)) {
+                checkup.unseen.push("netsplit could not read the leader key".to_owned());
+            } else if lack.is_unseen(self) {
+                checkup.unseen.push(lack.to_string());
+            } else {
+                checkup.lacks.push(lack.to_string());
+            }
+        }
+        checkup
+    }
+}
+
+/// Returns whether the health of a cluster is unknown during a gap of this thing. The view itself names an unknown role.
+fn hides_health(watched: &Watched) -> bool {
+    matches!(
+        watched,
+        Watched::Node(_)
+            | Watched::State(_)
+            | Watched::Outside
+            | Watched::Store
+            | Watched::Proxy
+            | Watched::Client(_)
+    )
+}
+
+/// Names the nodes from whose PostgreSQL no observer has reported. Each could be a second primary, or have another history.
+fn unwatched_postgres(cluster: &Inventory, view: &View, coverage: &Coverage) -> Vec<String> {
+    let mut unwatched = Vec::new();
+    if !cluster.profile().knows(Server::Postgres) {
+        return unwatched;
+    }
+    for node in cluster.nodes_with_data() {
+        let has_gap = coverage.gaps(&[Watched::State(node.name.clone())]).any(|gap| gap.until.is_none());
+        if !has_gap && !view.inside.contains_key(&node.name) {
+            let why = if node.socket_dir.is_none() { ": the inventory names no `socket_dir`" } else { "" };
+            unwatched.push(format!("PostgreSQL on {} is not seen from inside{why}", node.name));
+        }
+    }
+    unwatched
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::story::{FAST, NODES, Story, boot};
+    use netsplit_model::{
+        cluster::{Node, Target},
+        events::{GapCause, Source, TimelineEnd, TimelineHistory, WalPosition},
+    };
+
+    fn at_20_s(story: &Story) -> Checkup {
+        let nodes = NODES.map(|name| Node::new(name, Target::Local, [10, 0, 0, 1].into()));
+        Checkup::of(&Inventory::new("main", FAST, nodes.into()), &story.events, boot(20.0))
+    }
+
+    /// Returns a cluster whose primary writes, and in which pg2 follows it.
+    fn busy() -> Story {
+        let streaming = Story::healthy().streaming(-9.0, "pg1", &["pg2", "pg3"]);
+        streaming.wal("pg1", 0.0, 20.0).following("pg2", 0.0, 20.0)
+    }
+
+    #[test]
+    fn a_standby_that_lists_streaming_has_to_receive_the_wal() {
+        assert_eq!(at_20_s(&busy().following("pg3", 0.0, 20.0)), Checkup::default());
+        let stalled = at_20_s(&busy().following("pg3", 0.0, 10.0));
+        assert_eq!(stalled.consequence(), Consequence::Harm);
+        assert_eq!(stalled.lacks, ["pg3: it has not received the WAL of the last 10.0 s"]);
+        let undecided = at_20_s(&busy().following("pg3", 18.0, 19.0));
+        assert_eq!(undecided.unseen, ["pg3: it has not been seen to catch up yet"]);
+    }
+
+    #[test]
+    fn a_standby_beyond_the_fork_is_named() {
+        let end = TimelineEnd { timeline: 1, at: WalPosition("0/A0".to_owned()) };
+        let story = busy()
+            .inside(-5.0, "pg1", true, 2)
+            .inside(-5.0, "pg2", false, 2)
+            .tell(-5.0, "pg1", Source::Postgres, TimelineHistory { timeline: 2, ancestors: vec![end] })
+            .following("pg3", 0.0, 1.0);
+        let lacks = at_20_s(&story).lacks;
+        assert!(lacks[0].starts_with("pg3: it has replayed WAL timeline 1 beyond 0/A0"), "{lacks:?}");
+    }
+
+    #[test]
+    fn what_is_not_seen_is_unknown() {
+        let all = || busy().following("pg3", 0.0, 20.0);
+        for (story, words) in [
+            (
+                all().gap(15.0, None, GapCause::Connection, &[Watched::Node("pg3".to_owned())]),
+                "pg3 is not seen",
+            ),
+            (
+                all().without(|event| {
+                    event.node.as_deref() == Some("pg3") && event.source == Source::Postgres
+                }),
+                "PostgreSQL on pg3 is not seen from inside",
+            ),
+        ] {
+            let checkup = at_20_s(&story);
+            assert_eq!(checkup.consequence(), Consequence::Unknown, "{checkup:?}");
+            assert!(checkup.unseen[0].starts_with(words), "{checkup:?}");
+        }
+    }
+}

@@ -12,10 +12,11 @@ use netsplit_model::{
     accept::{Accept, Limit},
     clients::APP,
     clock::BootInstant,
-    events::{Checkpoint, Event, Source},
+    events::{Checkpoint, Environment, Event, Source},
+    system::SystemKind,
 };
 use netsplit_record::{
-    Accepted, CutByHand, Figure, Figures, History, Outage, OutageEnd, checkpoint, milliseconds,
+    Accepted, CutByHand, Figure, FigureKind, Figures, History, Outage, OutageEnd, checkpoint, milliseconds,
 };
 
 /// A recording by `netsplit watch --out`.
@@ -32,6 +33,11 @@ pub struct RecordingResult {
     pub cut_off: bool,
     /// Each time of 2 s or more without an acknowledged write, and each shorter one in which a write of `app` failed.
     pub outages: Vec<OutageRecord>,
+    /// Whether its exit code needs the cluster's health and each default limit to be seen. Missing in an older recording, which needed
+    /// only the limits of the inventory.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_defaults: bool,
 }
 
 /// An outage in a recording.
@@ -174,22 +180,54 @@ pub(super) fn count_first_outage(figures: &mut Figures, first: &OutageRecord) {
 }
 
 impl RunResult {
-    /// Returns whether this is a recording that has decided each limit of the user's own `[accept]`.
+    /// Returns whether this is a recording that has seen all that it was asked about. Its verdict can still be `unknown`: without
+    /// `--writes`, it is not asked about writes, unless the user's own `[accept]` has a limit for them.
     #[doc(hidden)]
     pub fn is_a_decided_recording(&self) -> bool {
         let Some(recording) = &self.recording else { return false };
         let own: Accept = self.environment.as_ref().and_then(|on| on.accept.clone()).unwrap_or_default();
         let is_set = |limit: &Limit| limit.set_in(&own).is_some_and(f64::is_finite);
         if recording.cut_off {
-            return !Limit::ALL.iter().any(is_set);
+            return !recording.needs_defaults && !Limit::ALL.iter().any(is_set);
         }
-        !self.assessment().judged(Accepted::Unknown).iter().any(|criterion| match criterion {
+        let kind = self.environment.as_ref().map_or_default(Environment::kind);
+        let has_no_health = self.environment.as_ref().is_none_or(|on| on.why_no_health().is_some());
+        // An inventory of plain nodes describes no cluster that could be healthy.
+        if recording.needs_defaults && has_no_health && kind != SystemKind::Nodes {
+            return false;
+        }
+        let is_asked = |criterion: &Criterion<'_>| match criterion {
             Criterion::Figure(row) => {
                 row.kind.row().limit.as_ref().is_some_and(is_set)
                     || row.is_about_lost_writes() && is_set(&Limit::LOST_WRITES_ANYWHERE)
+                    || recording.needs_defaults && (recording.writes || !needs_writes(row.kind, kind))
             }
-            Criterion::Recovery => is_set(&Limit::RECOVERY),
-            Criterion::FaultLasted | Criterion::NothingLeftBehind => false,
-        })
+            Criterion::Recovery => recording.needs_defaults || is_set(&Limit::RECOVERY),
+            Criterion::FaultLasted | Criterion::NothingLeftBehind => recording.needs_defaults,
+        };
+        !self.assessment().judged(Accepted::Unknown).iter().any(is_asked)
+    }
+}
+
+/// Returns whether only netsplit's clients can measure a figure on this kind of system.
+fn needs_writes(figure: FigureKind, system: SystemKind) -> bool {
+    match figure {
+        FigureKind::SplitBrain => system.profile().is_probed_by_writes,
+        FigureKind::LostSlots
+        | FigureKind::TwoHolders
+        | FigureKind::TwoLabelled
+        | FigureKind::TwoEndpoints => false,
+        FigureKind::Outage
+        | FigureKind::Outages
+        | FigureKind::TotalOutage
+        | FigureKind::Stranded
+        | FigureKind::Latency
+        | FigureKind::LostWrites
+        | FigureKind::StoredTwice
+        | FigureKind::FailedButStored
+        | FigureKind::Diverged
+        | FigureKind::Unreplicated
+        | FigureKind::ReadOutage
+        | FigureKind::StaleReads => true,
     }
 }

@@ -11,7 +11,7 @@ use netsplit_judge::{
     suite::{SuiteResult, SuiteVerdict},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::shell;
+use netsplit_model::{consequence::Consequence, shell};
 use netsplit_report::{Paint, closing, first_screen, suite};
 
 /// Prints a result on stdout, and the paths of its reports on stderr. `draw` makes what stands before the summary.
@@ -71,22 +71,24 @@ pub(in crate::cli) fn name_reports(directory: &Path) {
 }
 
 pub(in crate::cli) fn exit_code(result: &RunResult) -> ExitCode {
-    match result.verdict {
-        _ if result.interrupted => ExitCode::Interrupted,
-        RunVerdict::Pass => ExitCode::Success,
-        RunVerdict::Unknown if result.is_a_decided_recording() => ExitCode::Success,
-        RunVerdict::Fail | RunVerdict::NotAcceptable => ExitCode::ExpectationFailed,
-        RunVerdict::Invalid => ExitCode::RunInvalid,
-        RunVerdict::Error | RunVerdict::Unknown => ExitCode::HostCannot,
-    }
+    let consequence = match result.verdict {
+        _ if result.interrupted => return ExitCode::Interrupted,
+        RunVerdict::Pass => Consequence::Note,
+        RunVerdict::Unknown if result.is_a_decided_recording() => Consequence::Note,
+        RunVerdict::Fail | RunVerdict::NotAcceptable => Consequence::Harm,
+        RunVerdict::Invalid => Consequence::Invalid,
+        RunVerdict::Error | RunVerdict::Unknown => Consequence::Unknown,
+    };
+    ExitCode::of_findings([consequence])
 }
 
 pub(in crate::cli) fn suite_exit_code(result: &SuiteResult) -> ExitCode {
-    match result.verdict {
-        SuiteVerdict::Pass => ExitCode::Success,
-        SuiteVerdict::Fail | SuiteVerdict::NotAcceptable => ExitCode::ExpectationFailed,
-        SuiteVerdict::Invalid => ExitCode::RunInvalid,
-        SuiteVerdict::Unknown | SuiteVerdict::Error | SuiteVerdict::NotRun => ExitCode::HostCannot,
-        SuiteVerdict::Interrupted => ExitCode::Interrupted,
-    }
+    let consequence = match result.verdict {
+        SuiteVerdict::Pass => Consequence::Note,
+        SuiteVerdict::Fail | SuiteVerdict::NotAcceptable => Consequence::Harm,
+        SuiteVerdict::Invalid => Consequence::Invalid,
+        SuiteVerdict::Unknown | SuiteVerdict::Error | SuiteVerdict::NotRun => Consequence::Unknown,
+        SuiteVerdict::Interrupted => return ExitCode::Interrupted,
+    };
+    ExitCode::of_findings([consequence])
 }

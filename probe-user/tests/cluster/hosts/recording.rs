@@ -51,7 +51,7 @@ fn a_host_is_watched_whenever_it_has_booted() {
     fs::write(hosts.on_laptop("done"), "").unwrap();
 
     let output = watch.wait_with_output().unwrap();
-    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
     let result: RunResult = hosts.result("drill");
     assert_eq!((&*result.other_cuts[0].cut, &*result.other_cuts[0].node), (&*id, "pg1"));
     assert_eq!(result.figures.lost_writes.value, Some(0.0), "{output:?}");

@@ -3,13 +3,14 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{Ground, Grounds, Outcome, coverage};
+use crate::migration::Defaults;
 use netsplit_model::{
     clients::{Does, client_in_words},
     clock::{BootInstant, in_seconds},
-    events::{Checkpoint, Environment},
+    events::{Checkpoint, Environment, Watched},
 };
 use netsplit_record::{
-    Accepted, Health, History, OutageEnd, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health,
+    Accepted, Health, History, OutageEnd, View, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health,
     lacks_now, stale_reads,
 };
 
@@ -24,34 +25,76 @@ pub(super) fn of(outcome: &Outcome<'_>, zero: Zero) -> Grounds {
     let on = evidence.events.iter().find_map(|event| event.after::<Environment>());
     if let Some(on) = on.filter(|on| on.why_no_health().is_none()) {
         let nodes: Vec<_> = on.nodes.iter().map(String::as_str).collect();
-        grounds.baseline =
-            state("began", &lacks_now(&before(&evidence.events, zero.at).collect::<Vec<_>>(), &nodes));
-        (grounds.recovery, grounds.ended_unhealthy) = at_the_end(outcome, &nodes, zero.at);
+        let at_first = lacks_now(&before(&evidence.events, zero.at).collect::<Vec<_>>(), &nodes);
+        grounds.baseline = state("began", &at_first);
+        let end = at_the_end(outcome, &nodes, zero.at);
+        grounds.ended_unhealthy = matches!(end, End::Unhealthy { .. });
+        grounds.recovery = end.ground(outcome);
         grounds.recovery_limit_s = on.recovery().map(|limit| limit.as_secs_f64());
     }
     grounds
 }
 
-/// Returns how the cluster was at the end, and whether it was seen to be unhealthy.
-fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> (Ground, bool) {
-    let evidence = outcome.evidence;
-    let end = checkpoint(&evidence.events, Checkpoint::End).unwrap_or(evidence.end);
-    match health(&evidence.events, nodes, begin, end) {
+/// How the cluster was when the recording ended.
+enum End {
+    Healthy { unchecked: Vec<String>, has_doubt: bool },
+    Unhealthy { lacks: Vec<String> },
+    Unseen { said: String },
+}
+
+impl End {
+    fn ground(self, outcome: &Outcome<'_>) -> Ground {
+        let events = &outcome.evidence.events;
+        let caveats_decide = Defaults::of(events).caveats_decide;
+        match self {
+            Self::Healthy { unchecked, has_doubt } => {
+                let said = [vec![state("ended", &[]).said], unchecked].concat().join("; ");
+                Ground::new(if caveats_decide && has_doubt { Accepted::Unknown } else { Accepted::Yes }, said)
+            }
+            // A record that lacks its end does not show how the cluster was left.
+            Self::Unhealthy { lacks } if caveats_decide && checkpoint(events, Checkpoint::End).is_some() => {
+                Ground { holds: Accepted::No, ..state("ended", &lacks) }
+            }
+            Self::Unhealthy { lacks } => state("ended", &lacks),
+            Self::Unseen { said } => Ground::new(Accepted::Unknown, said),
+        }
+    }
+}
+
+fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> End {
+    let events = &outcome.evidence.events;
+    let end = checkpoint(events, Checkpoint::End).unwrap_or(outcome.evidence.end);
+    let seen = View::after(before(events, end)).checkup(nodes);
+    match health(events, nodes, begin, end) {
         Health::Since { .. } | Health::Unsettled => {
-            let last_seconds = begin.max(end - LAST_SECONDS);
-            let work = WorkInWords::between(&evidence.events, nodes, last_seconds, end);
+            let work = WorkInWords::between(events, nodes, begin.max(end - LAST_SECONDS), end);
             let mut lacks = lasting_faults(outcome, end);
             if lacks.is_empty() {
                 lacks = work.lacks;
             }
-            let ground = state("ended", &lacks);
-            let said = [vec![ground.said], work.unchecked].concat().join("; ");
-            (Ground { said, ..ground }, !lacks.is_empty())
+            if lacks.is_empty() {
+                End::Healthy { unchecked: work.unchecked, has_doubt: work.has_doubt }
+            } else {
+                End::Unhealthy { lacks }
+            }
         }
-        Health::Lacks(lacks) => (state("ended", &lacks), true),
+        Health::Lacks(_) if seen.lacks.is_empty() && !seen.unseen.is_empty() => {
+            let unseen = seen.unseen.join("; ");
+            End::Unseen {
+                said: format!("the cluster's health was unknown when the recording ended: {unseen}"),
+            }
+        }
+        Health::Lacks(lacks) => End::Unhealthy { lacks },
+        // The gap of one node does not hide what other sources show.
+        Health::Unseen(gap)
+            if !seen.lacks.is_empty()
+                && matches!(gap.of, Watched::Node(_) | Watched::State(_) | Watched::Role(_))
+                && !outcome.evidence.coverage.is_blind(&[Watched::Outside], end) =>
+        {
+            End::Unhealthy { lacks: seen.lacks }
+        }
         Health::Unseen(gap) => {
-            let said = format!("{} was not seen when the recording ended: {}", gap.of, gap.why);
-            (Ground::new(Accepted::Unknown, said), false)
+            End::Unseen { said: format!("{} was not seen when the recording ended: {}", gap.of, gap.why) }
         }
     }
 }
@@ -94,7 +137,7 @@ fn signs_of_readers(history: &History, end: BootInstant) -> Vec<String> {
     signs
 }
 
-/// A cluster that is not healthy breaks no limit here, because the operator's fault may still be in force.
+/// Returns how the cluster was at a moment. That it was not healthy is no error: a recording can begin in any state.
 fn state(moment: &str, lacks: &[String]) -> Ground {
     if lacks.is_empty() {
         Ground::new(Accepted::Yes, format!("the cluster was healthy when the recording {moment}"))

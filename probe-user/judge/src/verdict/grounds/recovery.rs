@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use super::{Ground, Timetable, catch_up};
+use crate::migration::Defaults;
 use netsplit_model::{
     accept::TimeLimit,
     clients::APP,
     clock::{BootInstant, in_seconds},
-    events::{Checkpoint, Environment, EventKind, GapCause, NodeRole, StepMark, Watched, WriteOutcome},
+    events::{
+        Checkpoint, Environment, EventKind, GapCause, LeftBehind, NodeRole, StepMark, Watched, WriteOutcome,
+    },
 };
 use netsplit_record::{
     Accepted, Health, RESOLUTION, Unseen, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
@@ -76,18 +79,30 @@ impl Origins {
             });
         }
         // Maintenance mode can end long after the faults, so the cluster's state then says nothing about their removal.
-        let name = if ends_maintenance(&table, evidence, at) {
-            "maintenance mode ended"
-        } else {
+        let name = if !is_to_end_maintenance(&table, evidence, at) {
             "the faults were removed"
+        } else if stays_in_maintenance(evidence) {
+            "netsplit tried to end maintenance mode"
+        } else {
+            "maintenance mode ended"
         };
         let put_back = Origin { at, name };
         Some(Self { of_limit: put_back, of_recovery: put_back })
     }
 }
 
-/// Returns whether a step or the clean-up switched maintenance mode off at this moment.
-fn ends_maintenance(table: &Timetable<'_>, evidence: &Evidence<'_>, at: BootInstant) -> bool {
+/// Returns whether Patroni is in maintenance mode at the end of the record, or may be.
+fn stays_in_maintenance(evidence: &Evidence<'_>) -> bool {
+    let marks = evidence.events.iter().filter_map(|event| event.after::<StepMark>());
+    is_listed_as_paused(evidence) || marks.flat_map(|mark| &mark.left_behind).any(LeftBehind::is_maintenance)
+}
+
+fn is_listed_as_paused(evidence: &Evidence<'_>) -> bool {
+    evidence.last.list.as_ref().is_some_and(|list| list.paused)
+}
+
+/// Returns whether a step or the clean-up was to switch maintenance mode off at this moment.
+fn is_to_end_maintenance(table: &Timetable<'_>, evidence: &Evidence<'_>, at: BootInstant) -> bool {
     let Some(last_switch) = table.steps.iter().rfind(|step| step.maintenance().is_some()) else {
         return false;
     };
@@ -242,17 +257,31 @@ impl<'r> Recovery<'r> {
                     format!("{words}, and {} is acceptable", in_seconds(most.as_secs_f64())),
                 )
             }
-            None if was_client_seen => {
-                let unchecked = self.work().unchecked;
-                let words = [vec![words], unchecked.clone()].concat().join("; ");
-                Recovered { unchecked, ..Recovered::new(Accepted::Yes, words) }
-            }
+            None if was_client_seen => self.judge_caveats(words),
             None => Recovered::new(Accepted::Unknown, words),
         };
         if is_exact && was_client_seen {
             recovered.after_s = Some(milliseconds(at.since(self.reported_from.at).as_secs_f64()));
         }
         recovered
+    }
+
+    /// Judges a cluster that has recovered in time, as `healthy` says, by what that leaves out.
+    fn judge_caveats(&self, healthy: String) -> Recovered {
+        let WorkInWords { unchecked, has_doubt, .. } = self.work();
+        let mut words = [vec![healthy], unchecked.clone()].concat().join("; ");
+        let is_paused = is_listed_as_paused(self.evidence);
+        if is_paused {
+            words.push_str("; but Patroni is still in maintenance mode, and would not fail over");
+        }
+        let caveats_decide = Defaults::of(&self.evidence.events).caveats_decide;
+        if caveats_decide && is_paused {
+            Recovered::new(Accepted::No, words)
+        } else if caveats_decide && has_doubt {
+            Recovered::new(Accepted::Unknown, words)
+        } else {
+            Recovered { unchecked, ..Recovered::new(Accepted::Yes, words) }
+        }
     }
 
     /// Judges a cluster that still lacks something. It has failed only if the run has waited for the whole limit.

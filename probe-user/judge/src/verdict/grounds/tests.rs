@@ -5,8 +5,8 @@ use crate::verdict::{RunResult, RunVerdict};
 use netsplit_model::cluster::Server;
 use netsplit_model::cut::{CutStatus, HookKind, HookStatus};
 use netsplit_model::events::{
-    Checkpoint, ClientReady, EndedBy, FaultEnded, GapCause, LastingFault, Observation, OrphanedActions,
-    Reverted, Source, StepMark, WalPosition, Watched,
+    Acted, Checkpoint, ClientReady, ClusterView, EndedBy, FaultEnded, GapCause, LastingFault, MemberList,
+    Observation, OrphanedActions, Reverted, Source, StepMark, WalPosition, Watched,
 };
 use netsplit_record::{
     Accepted, in_order, lacks_for_a_fault,
@@ -314,4 +314,31 @@ fn a_run_ends_unhealthy_if_any_group_does() {
     ] {
         assert_eq!((both.ended_unhealthy, both.recovery.said.as_str()), (true, words));
     }
+}
+
+#[test]
+fn maintenance_mode_that_stays_on_has_not_ended() {
+    let text = "title = 't'\nexpect = []\n[[step]]\nmaintenance = true\n";
+    let scenario = Scenario::parse("s.toml", "s", text).expect("a good scenario");
+    let action = Acted { began: boot(1.0), node: None, nodes: Vec::new(), outcome: None, request: None };
+    let (what, phase) = (StepMark::UNDO.to_owned(), "end".to_owned());
+    let undo = StepMark { index: 1, what, phase, action: Some(action), ..StepMark::default() };
+    let recovery = |paused| {
+        let story = Story::healthy()
+            .of_today()
+            .writing(-8.0, 10.0)
+            .checked(-0.2, Checkpoint::Baseline)
+            .step(0.0, 0, "an action", "begin")
+            .acted(0.0, 0.5, "")
+            .tell(1.5, "", Source::Patroni, MemberList(ClusterView { members: [].into(), paused }))
+            .tell(2.0, "", Source::Scenario, undo.clone())
+            .checked(2.1, Checkpoint::PutBack)
+            .checked(10.0, Checkpoint::End)
+            .over(11.0, 1, None);
+        RunResult::of("r", &scenario, &story.events).grounds.recovery
+    };
+    let (ended, stays) = (recovery(false), recovery(true));
+    assert!(ended.holds == Accepted::Yes && ended.said.contains("maintenance mode ended"), "{ended:?}");
+    assert!(stays.holds == Accepted::No && stays.said.contains("still in maintenance mode"), "{stays:?}");
+    assert!(!stays.said.contains("maintenance mode ended"), "{stays:?}");
 }

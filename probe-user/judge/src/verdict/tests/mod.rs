@@ -9,6 +9,7 @@ mod gaps;
 mod missing;
 mod places;
 mod reasons;
+mod recordings;
 mod servers;
 mod shapes;
 mod speed;

@@ -14,6 +14,7 @@ pub mod cli;
 mod client;
 mod discover;
 mod error;
+mod health;
 mod paths;
 mod pool;
 mod tune;

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{Lab, LabError, ProxyServer};
+use netsplit_record::Checkup;
 
 /// The state of a lab at one moment.
 #[derive(Clone, Debug, Default, JsonSchema, Serialize)]
@@ -27,12 +28,14 @@ pub struct LabStatus {
     pub system: Option<String>,
     /// Whether Patroni is in maintenance mode. Then it promotes no node, and does not start a stopped PostgreSQL again.
     pub paused: bool,
-    /// Whether the cluster is healthy: it has a leader, and all other nodes stream from the leader on its timeline. Another system is healthy
-    /// if it has no `problems`.
+    /// Whether the lab was seen to be healthy: it has no `problems`, and nothing is `unseen`.
     pub healthy: bool,
-    /// Why another system than Patroni is not healthy, or what is wrong with the virtual address, in words.
+    /// What is wrong with the cluster, with a server or with the virtual address, in words. Missing if nothing is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<String>,
+    /// What netsplit could not see of the cluster, in words. Missing if it saw all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unseen: Vec<String>,
     /// The machines of the lab.
     pub hosts: Vec<HostStatus>,
     /// The state of the nodes in `HAProxy`. Empty if `HAProxy` does not answer.
@@ -69,8 +72,17 @@ pub struct HostStatus {
     pub servers: BTreeMap<String, Option<u32>>,
 }
 
+impl LabStatus {
+    /// Adds what the observers have found of the cluster, and decides whether the lab is healthy.
+    #[must_use]
+    pub fn with_checkup(self, checkup: Checkup) -> Self {
+        let healthy = checkup.is_healthy() && self.problems.is_empty();
+        Self { healthy, problems: [checkup.lacks, self.problems].concat(), unseen: checkup.unseen, ..self }
+    }
+}
+
 impl Lab {
-    /// Reads the state of every machine, and of the cluster.
+    /// Reads the state of every machine. It is not `healthy` before [`LabStatus::with_checkup`] has added the cluster's health.
     pub fn status(&self) -> Result<LabStatus, LabError> {
         match self.of_system() {
             Some(system) => Ok(system.status()),

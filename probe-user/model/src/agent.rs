@@ -16,7 +16,7 @@ pub use action::{
 };
 #[doc(hidden)]
 pub use action::{Scripts, SiteRequest, UndoScript};
-pub use check::{Ability, CheckResult};
+pub use check::{Ability, CheckResult, Risk};
 #[doc(hidden)]
 pub use connection::{Connection, Side, Transport};
 pub use discovered::{

@@ -20,10 +20,11 @@ use crate::{
     words::listed,
 };
 use netsplit_agent::backend::kernels::{MILESTONES, Milestone, OLDEST, Release};
-use netsplit_model::system::System;
 use netsplit_model::{
+    accept::Limit,
     agent::{
-        Ability, Agent, CheckResult, HostFacts, NamespaceId, RefusalReason, Refused, Request, TO_THE_END,
+        Ability, Agent, CheckResult, HostFacts, NamespaceId, RefusalReason, Refused, Request, Risk,
+        TO_THE_END,
     },
     causes::in_a_line,
     cluster::{Inventory, Target},
@@ -38,7 +39,9 @@ use netsplit_paths::{KnownCluster, PathResult, PathsResult};
 ///
 /// Tries each thing in its own network namespace, and does not guess from version numbers. For `netns:NAME` and `container:NAME`,
 /// also says how a cut would be enforced there, and changes nothing there. Exits with 3 if `netsplit apply` could not drop, reject
-/// and reset in both directions, if no run can be made on the cluster, or if a command of [system] that runs need fails. With `-v`, lists every check, and prints the log of the kernel's verifier for each
+/// and reset in both directions, if no run can begin on the cluster, for example because it is not healthy, or if a command of [system]
+/// that runs need fails. Else exits with 1 if something would break a failover or `warnings` of [system] prints a line, and with 3 if the
+/// cluster's health or a path is unknown. With `-v`, lists every check, and prints the log of the kernel's verifier for each
 /// eBPF program that it refuses on this machine.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
@@ -96,7 +99,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     if let Some(cluster) = &cluster {
         let mut of_cluster: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
         of_cluster.extend(agent.call::<Vec<CheckResult>>(Request::Dependents, TO_THE_END).map_err(refused)?);
-        of_cluster.extend(slots_at_risk(cluster, &*agent)?);
+        of_cluster.extend(slots(cluster, &*agent)?);
         of_cluster.sort_by(|one, other| one.place.cmp(&other.place));
         findings.extend(of_cluster);
         findings.extend(without_leader(cluster, &*agent).filter(|_| away.is_empty()));
@@ -113,9 +116,6 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
             Target::Ssh(_) | Target::Pod(_) => Vec::new(),
         });
     }
-    let has_commands =
-        cluster.as_ref().and_then(|cluster| cluster.system.as_ref()).is_some_and(System::has_commands);
-    let is_needed = |finding: &CheckResult| has_commands && is_failed_command(finding);
     let findings = KNOWN.now().in_data(findings);
     match args.format {
         Format::Json => print_json(&Report {
@@ -126,14 +126,30 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
             findings: &findings,
         })?,
         Format::Table => {
-            print_summary(|_| text::summary(&findings, cluster.is_some(), is_needed))?;
+            print_summary(|_| text::summary(&findings, cluster.is_some()))?;
             if verbose {
                 print(&text::details(&kernel, &findings, cluster.is_some(), width()))?;
             }
         }
     }
-    let can = findings.iter().all(|finding| finding.verdict != Ability::Missing && !is_needed(finding));
-    Ok(if can { ExitCode::Success } else { ExitCode::HostCannot })
+    Ok(exit_code(&findings))
+}
+
+/// If no test can begin, that is the answer. A server that is down also closes paths, for example.
+fn exit_code(findings: &[CheckResult]) -> ExitCode {
+    let can_test = !findings.iter().any(CheckResult::prevents_tests);
+    let deciding = findings.iter().filter(|finding| can_test || finding.prevents_tests());
+    ExitCode::of_findings(deciding.map(CheckResult::consequence))
+}
+
+/// Returns a finding for each logical slot that a failover can lose. They are only limits if the inventory accepts their loss.
+fn slots(cluster: &Inventory, agent: &dyn Agent) -> miette::Result<Vec<CheckResult>> {
+    let at_risk = slots_at_risk(cluster, agent)?;
+    let count = f64::from(u32::try_from(at_risk.len()).unwrap_or(u32::MAX));
+    if Limit::LOST_SLOTS.in_force(&cluster.accept).is_none_or(|most| count <= most) {
+        return Ok(at_risk);
+    }
+    Ok(at_risk.into_iter().map(|slot| slot.with_risk(Risk::BreaksFailover)).collect())
 }
 
 /// Begins the fix of a failed client with the closed path to the primary, if there is one. No other login would help.
@@ -150,28 +166,22 @@ fn name_closed_route(tried: &PathsResult, findings: &mut [CheckResult]) {
     }
 }
 
-/// Returns the row for `netsplit paths`. A closed path prevents no run, so it does not change the exit code.
+/// Returns the row for `netsplit paths`.
 fn paths(result: &PathsResult) -> Option<CheckResult> {
     const WHAT: &str = "paths";
     if result.paths.is_empty() {
         return None;
     }
     let seen = netsplit_report::paths::in_a_line(result);
-    if result.closed().is_empty() && result.unknown().is_empty() {
+    let risk = if !result.closed().is_empty() {
+        Risk::BreaksFailover
+    } else if !result.unknown().is_empty() {
+        Risk::Unseen
+    } else {
         return Some(CheckResult::works(WHAT, seen));
-    }
-    Some(CheckResult::fails(
-        WHAT,
-        Ability::Lacking,
-        seen,
-        "`netsplit paths` has the cost and the fix of each",
-    ))
-}
-
-/// Returns whether a command of `[system]` has failed, without which a run has no figures or does not begin.
-fn is_failed_command(finding: &CheckResult) -> bool {
-    let needed = ["ready", "prepare", "lookup", CheckResult::CLIENT, "read"];
-    finding.verdict == Ability::Lacking && needed.contains(&finding.what.as_str())
+    };
+    let fix = "`netsplit paths` has the cost and the fix of each";
+    Some(CheckResult::fails(WHAT, Ability::Lacking, seen, fix).with_risk(risk))
 }
 
 /// Returns a finding if every node says that it does not lead. Each host knows only the roles of its own nodes.
@@ -303,6 +313,21 @@ mod tests {
         {
             let findings = network(&Refusing(reason), &Target::Netns("pg1".to_owned()));
             assert_eq!(findings, [CheckResult { verdict, ..CheckResult::works("network", "no".to_owned()) }]);
+        }
+    }
+
+    #[test]
+    fn a_risk_for_a_failover_decides_only_if_a_test_can_begin() {
+        let with = |verdict| CheckResult::fails("check", verdict, String::new(), "fix");
+        let closed = with(Ability::Lacking).with_risk(Risk::BreaksFailover);
+        let unseen = with(Ability::Lacking).with_risk(Risk::Unseen);
+        for (findings, code) in [
+            (vec![with(Ability::Works), with(Ability::Lacking)], ExitCode::Success),
+            (vec![unseen.clone()], ExitCode::HostCannot),
+            (vec![unseen, closed.clone()], ExitCode::ExpectationFailed),
+            (vec![closed, with(Ability::Missing)], ExitCode::HostCannot),
+        ] {
+            assert_eq!(exit_code(&findings), code, "{findings:?}");
         }
     }
 

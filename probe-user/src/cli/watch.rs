@@ -1,6 +1,7 @@
 //! `netsplit watch`.
 
 mod feed;
+mod findings;
 mod hosts;
 pub(super) mod lines;
 mod live;
@@ -18,6 +19,7 @@ use std::{
 };
 
 use feed::Feed;
+use findings::Finding;
 use lines::Format;
 use miette::{IntoDiagnostic, WrapErr};
 use terminal::Suspend;
@@ -38,8 +40,10 @@ use netsplit_report::screen::ScreenLook;
 /// cannot move its cursor (TERM=dumb), prints a line for each change, until the reader closes the pipe or a signal arrives.
 /// Nothing is written to the cluster, unless --writes asks for it.
 ///
-/// With --out, it also records, and at the end prints a summary and writes the reports of a run. The exit code is then 1 if the cluster
-/// broke a limit, 3 if a limit in the inventory's `[accept]` could not be measured, and else the command's, or 0.
+/// With --out, it also records, and at the end prints a summary and writes the reports of a run.
+///
+/// Exits with 1 if the cluster is not healthy at the end or has broken a limit, with 3 if netsplit could not see that, and else with
+/// the command's code, or 0.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit watch\n  \
@@ -78,12 +82,32 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let mut view = View::new(args)?;
     let file = args.cluster.inventory().map_err(report)?;
-    let Some(directory) = &args.out else { return view.show(Feed::begin(file, args.writes)?, &|| false) };
+    let Some(directory) = &args.out else { return without_recording(file, args.writes, &mut view) };
     match recording::record(args, &file, directory, &mut view, verbose)? {
         // The command can have any exit code, and `ExitCode` has only netsplit's own.
         ExitCode::Success if view.code_of_command != 0 => process::exit(view.code_of_command.into()),
         own => Ok(own),
     }
+}
+
+fn without_recording(file: PathBuf, writes: bool, view: &mut View) -> miette::Result<ExitCode> {
+    let mut feed = Feed::begin(file, writes)?;
+    if view.show(&mut feed, &|| false)? == Ending::Interrupted {
+        return Ok(ExitCode::Interrupted);
+    }
+    let findings = feed.findings();
+    for finding in &findings {
+        say(&finding.to_string());
+    }
+    Ok(ExitCode::of_findings(findings.iter().map(Finding::consequence)))
+}
+
+/// Why the screen or the lines have ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ending {
+    /// The operator has quit, the time or the command is over, or the reader has gone.
+    Over,
+    Interrupted,
 }
 
 /// The screen or the lines, and what ends them.
@@ -114,7 +138,7 @@ impl View {
     }
 
     /// Runs the command, and shows the cluster until the end, or until the source of the feed `has_ended`.
-    fn show(&mut self, feed: Feed, has_ended: &dyn Fn() -> bool) -> miette::Result<ExitCode> {
+    fn show(&mut self, feed: &mut Feed, has_ended: &dyn Fn() -> bool) -> miette::Result<Ending> {
         let (began, look) = (Instant::now(), ScreenLook::of(|name| env::var(name).ok()));
         if let Some(command) = &mut self.command
             && self.format == Format::Json

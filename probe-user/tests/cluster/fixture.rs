@@ -25,6 +25,12 @@ use crate::{
 /// The name of a test's lab. When the name is dropped, the lab is removed, and so are the labs that netsplit has named after it.
 pub(crate) struct Name(pub(crate) LabName);
 
+/// Returns whether `netsplit lab status` finds the lab healthy, and not in maintenance mode.
+pub(crate) fn is_healthy(lab: &Lab) -> bool {
+    let name = lab.layout().name().as_str().to_owned();
+    netsplit_command().args(["lab", "status", "--name", &name]).output().unwrap().status.success()
+}
+
 impl Name {
     pub(crate) fn new(what: &str) -> Self {
         Self(format!("test-{}-{what}", std::process::id()).parse().unwrap())

@@ -81,7 +81,24 @@ fn a_broken_limit_overrides_the_code_of_the_command() {
 #[test]
 fn an_outage_that_begins_with_the_end_does_not_pass() {
     let project = cluster("outage = '30s'", "touch broken");
-    assert_says(&project, DRILL, 3, &["UNKNOWN", "still could not write"]);
+    assert_says(&project, DRILL, 1, &["NOT ACCEPTABLE", "not healthy when the recording ended"]);
+}
+
+#[test]
+fn each_form_of_watch_answers_for_the_health_at_its_end() {
+    for (role, code, words) in [("", 1, "not healthy"), ("nonsense", 3, "unknown")] {
+        let project = cluster("", &format!("sleep 1; echo {role} > a/role; sleep 4"));
+        assert_says(&project, "watch --cluster c.toml --for 1s", 0, &[]);
+        assert_says(&project, "watch --cluster c.toml --out r -- sh drill", code, &[words]);
+        assert_says(&project, "report r", code, &[words]);
+        assert_says(&project, "watch --cluster c.toml --for 1s", code, &[words]);
+    }
+}
+
+#[test]
+fn dead_servers_override_the_code_of_the_command() {
+    let project = cluster("", "sleep 1; : > a/role; : > b/role; sleep 3");
+    assert_says(&project, DRILL, 1, &["NOT ACCEPTABLE", "not healthy when the recording ended"]);
 }
 
 #[test]
@@ -126,7 +143,7 @@ fn a_key_ends_the_recording_and_a_killed_one_opens() {
     });
     terminal.signal(Signal::KILL);
     terminal.code(PATIENCE);
-    assert_says(&project, "report killed", 0, &["UNKNOWN", "lacks its end", "No writes for at least"]);
+    assert_says(&project, "report killed", 3, &["UNKNOWN", "lacks its end", "No writes for at least"]);
 }
 
 #[test]

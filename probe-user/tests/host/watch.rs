@@ -77,8 +77,8 @@ fn every_end_gives_the_terminal_back() {
     let key = |keys: &'static [u8]| move |terminal: &Terminal| terminal.press(keys);
     let signal = |signal| move |terminal: &Terminal| terminal.signal(signal);
     let ends: [End; 6] = [
-        ("q", Box::new(key(b"q")), 0),
-        ("Esc", Box::new(key(b"\x1b")), 0),
+        ("q", Box::new(key(b"q")), 1),
+        ("Esc", Box::new(key(b"\x1b")), 1),
         ("Ctrl-C", Box::new(key(b"\x03")), 130),
         ("SIGINT", Box::new(signal(Signal::INT)), 130),
         ("SIGTERM", Box::new(signal(Signal::TERM)), 130),
@@ -237,10 +237,13 @@ impl Piped {
 }
 
 #[test]
-fn a_reader_that_goes_away_ends_it_quietly() {
+fn a_reader_that_goes_away_ends_it() {
     let mut piped = Piped::start(&Silent::new(), &[]);
     drop(piped.child.stdout.take());
-    assert_eq!(piped.end(), (Some(0), String::new()));
+    let (code, said) = piped.end();
+    assert_eq!(code, Some(1), "{said}");
+    assert!(said.contains("not healthy at the end: lonely: its REST API: refused"), "{said}");
+    assert!(said.lines().all(|line| line.contains(" at the end: ")), "{said}");
 }
 
 #[test]

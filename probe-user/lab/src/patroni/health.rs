@@ -50,12 +50,8 @@ impl LabView {
         self.leader().is_some_and(|leader| leader.role == "leader")
     }
 
-    /// Returns whether a leader runs and every other node streams from it on its timeline, in a lab with three nodes.
-    pub fn is_healthy(&self) -> bool {
-        self.problems(&LabMachine::POSTGRES.map(Into::into), false).is_empty()
-    }
-
-    /// Returns what is missing for that, in words. With `synchronous`, a standby must also be synchronous.
+    /// Returns what the lab still waits for, in words: what the list lacks to be healthy. With `synchronous`, a standby must also be
+    /// synchronous.
     pub(crate) fn problems(&self, nodes: &[Machine], synchronous: bool) -> Vec<String> {
         let key = |name: &str| {
             let MemberView { role, state, .. } = self.members.iter().find(|it| it.name == name)?.clone();
@@ -256,8 +252,6 @@ impl Lab {
         let clusters = shape.clusters();
         let mut views =
             clusters.iter().map(|it| self.view_from_observer(it)).collect::<Result<Vec<_>, _>>()?;
-        let is_healthy =
-            views.iter().zip(&clusters).all(|(view, it)| view.problems(&it.nodes, false).is_empty());
         let mut problems = self.missing_daemons();
         problems.extend(pair::problem_of_roles(&views));
         // The primary comes first.
@@ -283,7 +277,6 @@ impl Lab {
             leader: view.leader().map(|leader| leader.name.clone()),
             patroni: self.options().patroni,
             paused: view.paused,
-            healthy: is_healthy && problems.is_empty(),
             problems,
             hosts,
             haproxy: servers.unwrap_or_default(),
@@ -351,7 +344,11 @@ mod tests {
             (vec![("pg1", "leader", "running", None), two, three], false),
             (vec![], false),
         ] {
-            assert_eq!(view(&members).is_healthy(), healthy, "{members:?}");
+            assert_eq!(
+                view(&members).problems(&LabMachine::POSTGRES.map(Into::into), false).is_empty(),
+                healthy,
+                "{members:?}"
+            );
         }
     }
 

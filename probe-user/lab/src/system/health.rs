@@ -103,7 +103,7 @@ impl SystemLab<'_> {
     }
 
     pub(crate) fn status(&self) -> LabStatus {
-        let Health { views, problems } = self.health();
+        let views = self.health().views;
         let roles = views.iter().take(1).flat_map(|view| view.roles.iter());
         let roles = roles.map(|(node, role)| (node.to_owned(), role.clone())).collect();
         let machines = self.cluster.nodes.iter().cloned().chain(self.machine(LabMachine::Mon.name()));
@@ -124,8 +124,7 @@ impl SystemLab<'_> {
             inventory: self.layout.inventory().display().to_string(),
             leader: Roles::said_by(&roles).leader,
             system: Some(self.cluster.name().to_owned()),
-            healthy: problems.is_empty(),
-            problems,
+            problems: self.cluster.nodes.iter().flat_map(|node| self.idle_servers(node)).collect(),
             hosts: hosts.collect(),
             ..LabStatus::default()
         }

@@ -5,6 +5,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::consequence::Consequence;
+
 /// One thing that was tried on a host.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct CheckResult {
@@ -20,6 +22,9 @@ pub struct CheckResult {
     /// The fix, where it does not work.
     #[serde(rename = "mend", default, skip_serializing_if = "Option::is_none")]
     pub fix: Option<String>,
+    /// Why a check that is `lacking` changes the exit code of `netsplit doctor`. Missing if it only limits what a test can do or measure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub risk: Option<Risk>,
 }
 
 impl CheckResult {
@@ -55,12 +60,39 @@ impl CheckResult {
     pub const DELETE_POD: &str = "delete the pod";
 
     pub fn works(what: &str, seen: String) -> Self {
-        Self { place: String::new(), what: what.to_owned(), verdict: Ability::Works, seen, fix: None }
+        Self {
+            place: String::new(),
+            what: what.to_owned(),
+            verdict: Ability::Works,
+            seen,
+            fix: None,
+            risk: None,
+        }
     }
 
     /// Makes a result about something that does not work, with the fix.
     pub fn fails(what: &str, verdict: Ability, seen: String, fix: &str) -> Self {
         Self { verdict, fix: Some(fix.to_owned()), ..Self::works(what, seen) }
+    }
+
+    /// Says why a check that is lacking is more than a limit of the tests. A check that works has no risk.
+    #[must_use]
+    pub fn with_risk(self, risk: Risk) -> Self {
+        Self { risk: (self.verdict == Ability::Lacking).then_some(risk), ..self }
+    }
+
+    /// Returns what it means for the exit code of `netsplit doctor`.
+    pub fn consequence(&self) -> Consequence {
+        match self.verdict {
+            Ability::Works => Consequence::Note,
+            Ability::Lacking => self.risk.map_or(Consequence::Note, Risk::consequence),
+            Ability::Missing => Consequence::Unknown,
+        }
+    }
+
+    /// Returns whether no cut can be made, or no useful run can begin.
+    pub fn prevents_tests(&self) -> bool {
+        self.verdict == Ability::Missing || self.risk == Some(Risk::FailedCommand)
     }
 
     /// Says which node or host it is about.
@@ -90,4 +122,53 @@ pub enum Ability {
     Lacking,
     /// It does not, and no cut can be made without it.
     Missing,
+}
+
+/// What makes a check that is `lacking` more than a limit of the tests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Risk {
+    /// A command of `[system]` fails, without which a run has no results or does not begin.
+    FailedCommand,
+    /// netsplit could not see whether the cluster is healthy, or whether a failover would work.
+    Unseen,
+    /// A failover would not work, or would lose a node or a logical slot.
+    BreaksFailover,
+    /// `warnings` of `[system]` has named a setting that makes a test unsafe or useless.
+    SystemWarning,
+}
+
+impl Risk {
+    pub const fn consequence(self) -> Consequence {
+        match self {
+            Self::FailedCommand | Self::Unseen => Consequence::Unknown,
+            Self::BreaksFailover | Self::SystemWarning => Consequence::Harm,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_kind_of_finding_has_its_consequence() {
+        let with = |verdict| CheckResult::fails("check", verdict, String::new(), "fix");
+        let lacking = |risk| with(Ability::Lacking).with_risk(risk);
+        for (finding, consequence, prevents_tests) in [
+            (with(Ability::Works).with_risk(Risk::FailedCommand), Consequence::Note, false),
+            (with(Ability::Lacking), Consequence::Note, false),
+            (with(Ability::Missing), Consequence::Unknown, true),
+            (lacking(Risk::FailedCommand), Consequence::Unknown, true),
+            (lacking(Risk::Unseen), Consequence::Unknown, false),
+            (lacking(Risk::BreaksFailover), Consequence::Harm, false),
+            (lacking(Risk::SystemWarning), Consequence::Harm, false),
+        ] {
+            assert_eq!(
+                (finding.consequence(), finding.prevents_tests()),
+                (consequence, prevents_tests),
+                "{finding:?}"
+            );
+        }
+    }
 }

@@ -11,7 +11,7 @@ use super::{
 use crate::timeout;
 use netsplit_host::{Shell, block_on, is_here};
 use netsplit_model::{
-    agent::{Ability, CheckResult},
+    agent::{Ability, CheckResult, Risk},
     at_once,
     cluster::{Inventory, Node},
     events::{NodeRole, WriteOutcome},
@@ -88,11 +88,14 @@ fn of_role(role: &NodeRole) -> CheckResult {
 /// A run waits for `ready` itself.
 fn ready(cluster: &Inventory, system: &System, node: &Node) -> Option<CheckResult> {
     let result = Shell::on(cluster, node).succeed(system.ready.as_ref()?, system.patience(), &|| false);
-    Some(judged(
-        "ready",
-        result.map(|_| "succeeds".to_owned()),
-        "a run begins only when it succeeds on each node",
-    ))
+    Some(
+        judged(
+            "ready",
+            result.map(|_| "succeeds".to_owned()),
+            "a run begins only when it succeeds on each node",
+        )
+        .with_risk(Risk::FailedCommand),
+    )
 }
 
 fn fenced(cluster: &Inventory, system: &System, node: &Node) -> Option<CheckResult> {
@@ -115,13 +118,21 @@ fn warnings(cluster: &Inventory, system: &System, node: &Node) -> Vec<CheckResul
         }
         _ => {
             let result = printed.map(|_| "prints none".to_owned());
-            vec![judged("warnings", result, "without it, the system's own settings are not checked")]
+            vec![
+                judged("warnings", result, "without it, the system's own settings are not checked")
+                    .with_risk(Risk::Unseen),
+            ]
         }
     }
 }
 
 fn warning(line: &str) -> CheckResult {
-    CheckResult { verdict: Ability::Lacking, ..CheckResult::works(CheckResult::WARNING, line.to_owned()) }
+    let risk = Some(Risk::SystemWarning);
+    CheckResult {
+        verdict: Ability::Lacking,
+        risk,
+        ..CheckResult::works(CheckResult::WARNING, line.to_owned())
+    }
 }
 
 fn lookup(cluster: &Inventory, system: &System) -> Option<CheckResult> {
@@ -131,7 +142,7 @@ fn lookup(cluster: &Inventory, system: &System) -> Option<CheckResult> {
         [address] => Ok(format!("prints {address} on {}", cluster.written_from())),
         _ => Err("does not print one address".to_owned()),
     });
-    Some(judged("lookup", address, "the client `app` cannot write without it"))
+    Some(judged("lookup", address, "the client `app` cannot write without it").with_risk(Risk::FailedCommand))
 }
 
 /// Writes one id on the leader, and looks for it.
@@ -146,14 +157,18 @@ fn write_and_read(cluster: &Inventory, system: &System, leader: &Node) -> Vec<Ch
 
     let mut results = Vec::new();
     if let Some(prepare) = &system.prepare {
-        results.push(judged("prepare", try_command(&shell, prepare), "no client writes without it"));
+        results.push(
+            judged("prepare", try_command(&shell, prepare), "no client writes without it")
+                .with_risk(Risk::FailedCommand),
+        );
     }
     let write = try_write(system, &shell, id).or_else(|| try_driver(system, &shell, run));
     let is_written = write.as_ref().is_some_and(|result| result.verdict == Ability::Works);
     results.extend(write);
     if system.read.is_some() {
         let read = try_read(cluster, system, leader, run, is_written.then_some(id));
-        results.push(judged("read", read, "without it, lost writes are unknown"));
+        results
+            .push(judged("read", read, "without it, lost writes are unknown").with_risk(Risk::FailedCommand));
     }
     if let Some(clean) = &system.clean {
         results.push(judged(
@@ -232,6 +247,7 @@ fn of_writer(key: &str, result: Result<String, String>) -> CheckResult {
             let fix =
                 format!("correct `{key}` in [system]; without it, RTO, RPO and split brain are unknown");
             CheckResult::fails(CheckResult::CLIENT, Ability::Lacking, format!("`{key}` {why}"), &fix)
+                .with_risk(Risk::FailedCommand)
         }
     }
 }

@@ -92,6 +92,14 @@ impl ClusterState {
         self.blind = why.map(|why| (since, why));
     }
 
+    /// Returns why the state is only what was seen last, if netsplit no longer watches the cluster over the network.
+    pub fn why_out_of_date(&self) -> Option<&str> {
+        if self.gone.is_some() {
+            return Some("the network namespace of the observers is gone");
+        }
+        self.blind.as_ref().map(|(_, why)| why.as_str())
+    }
+
     pub fn take(&mut self, event: &Event) {
         // A cut that was there before the watch is its initial state.
         if event.after::<OtherCut>().is_some_and(|cut| cut.age_ms > 0) {

@@ -6,34 +6,38 @@ use comfy_table::{Cell, Table};
 
 use super::joined;
 use netsplit_agent::backend::kernels::{MILESTONES, Milestone};
-use netsplit_model::agent::{Ability, CheckResult};
+use netsplit_model::{
+    agent::{Ability, CheckResult, Risk},
+    consequence::Consequence,
+};
 use netsplit_report::table::ruled;
 
-/// Returns the conclusion, and each problem with its fix. `is_failed_command` chooses the lacking parts that a run needs.
-pub(super) fn summary(
-    findings: &[CheckResult],
-    of_cluster: bool,
-    is_failed_command: impl Fn(&CheckResult) -> bool,
-) -> String {
+/// Returns the conclusion, and each problem with its fix.
+pub(super) fn summary(findings: &[CheckResult], of_cluster: bool) -> String {
     let with = |verdict| findings.iter().filter(move |finding| finding.verdict == verdict);
-    let (failed, lacking): (Vec<_>, Vec<_>) =
-        with(Ability::Lacking).partition(|finding| is_failed_command(finding));
-    let (missing, failed, lacking) = (joined(with(Ability::Missing)), joined(failed), joined(lacking));
-    let state = if !missing.is_empty() || !failed.is_empty() {
-        "Not ready"
-    } else if lacking.is_empty() {
-        "Ready"
-    } else {
-        "Ready, with limits,"
-    };
+    let lacking = |risk| joined(with(Ability::Lacking).filter(|finding| finding.risk == risk));
     let (job, cannot) = if of_cluster {
         ("test this cluster", "no run can begin")
     } else {
         ("block traffic here", "no cut can be made")
     };
+    let state = if findings.iter().any(|finding| finding.consequence() != Consequence::Note) {
+        "Not ready"
+    } else if with(Ability::Lacking).next().is_none() {
+        "Ready"
+    } else {
+        "Ready, with limits,"
+    };
     let (passed, all) = (with(Ability::Works).count(), findings.len());
     let mut text = format!("{state} to {job}: {passed} of {all} checks passed. `-v` lists all.\n");
-    for (effect, problems) in [(cannot, missing), ("a command fails", failed), ("lacking", lacking)] {
+    for (effect, problems) in [
+        (cannot, joined(with(Ability::Missing))),
+        ("a command fails", lacking(Some(Risk::FailedCommand))),
+        ("would break a failover", lacking(Some(Risk::BreaksFailover))),
+        ("warning", lacking(Some(Risk::SystemWarning))),
+        ("unknown", lacking(Some(Risk::Unseen))),
+        ("lacking", lacking(None)),
+    ] {
         for problem in problems {
             let _ = if problem.what == CheckResult::WARNING {
                 writeln!(text, "\nwarning: {}: {}", problem.place, problem.seen)
@@ -95,13 +99,17 @@ mod tests {
             fails("TC", Ability::Missing),
         ];
         assert_eq!(
-            summary(&findings, true, |_| false),
+            summary(&findings, true),
             "Not ready to test this cluster: 1 of 3 checks passed. `-v` lists all.\n\n\
              no run can begin: db1: TC: no\n  fix: another kernel\n\nlacking: db1: TCX: no\n  fix: another kernel\n"
         );
-        assert!(summary(&findings[..2], true, |_| false).starts_with("Ready, with limits,"));
-        assert!(summary(&findings[..2], true, |_| true).starts_with("Not ready"));
-        assert_eq!(summary(&findings[..1], false, |_| false).lines().count(), 1);
+        assert!(summary(&findings[..2], true).starts_with("Ready, with limits,"));
+        let closed = summary(&[findings[1].clone().with_risk(Risk::BreaksFailover)], true);
+        assert!(
+            closed.starts_with("Not ready") && closed.contains("\nwould break a failover: db1"),
+            "{closed}"
+        );
+        assert_eq!(summary(&findings[..1], false).lines().count(), 1);
     }
 
     #[test]
@@ -109,7 +117,7 @@ mod tests {
         let seen = CheckResult::works(CheckResult::WARNING, "fencing is off".to_owned());
         let findings =
             ["db1", "db2"].map(|node| CheckResult { verdict: Ability::Lacking, ..seen.clone().of(node) });
-        let text = summary(&findings, true, |_| false);
+        let text = summary(&findings, true);
         assert!(text.ends_with("lists all.\n\nwarning: db1, db2: fencing is off\n"), "{text}");
     }
 }

@@ -1,14 +1,26 @@
 //! `netsplit lab status`.
 
+use std::{sync::mpsc, time::Duration};
+
 use super::{ExitCode, report};
-use crate::cli::{
-    cluster::LabArgs,
-    output::{Format, width},
+use crate::{
+    agents::agent_here,
+    cli::{
+        cluster::LabArgs,
+        output::{Format, width},
+    },
 };
+use netsplit_judge::record::Checkup;
 use netsplit_lab::{HostStatus, Lab, LabStatus, ProxyServer};
+use netsplit_model::{consequence::Consequence, events::EventSink, secrets::KNOWN};
 use netsplit_report::table::ruled;
 
+/// How long the cluster may lack something. A standby that stands still shows within this time.
+const PATIENCE: Duration = Duration::from_secs(4);
+
 /// Show the lab's machines, their roles and processes, and their state in HAProxy.
+///
+/// Exits with 1 if the lab is not healthy or is in maintenance mode, and with 3 if netsplit cannot see whether it is healthy.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit lab status
@@ -23,10 +35,37 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let lab = args.lab.chosen().and_then(|name| Lab::open(&name)).map_err(report)?;
-    let status = lab.status().map_err(report)?;
+    let (sender, events) = mpsc::channel();
+    let agent = agent_here(lab.inventory(), &EventSink::new(sender));
+    let Checkup { lacks, unseen } = crate::health::check(lab.inventory(), &agent, &events, PATIENCE);
+    let secrets = KNOWN.now();
+    let checkup = Checkup { lacks: secrets.in_data(lacks), unseen: secrets.in_data(unseen) };
+    let status = lab.status().map_err(report)?.with_checkup(checkup);
     let holders = if status.system.is_none() { lab.address_holders() } else { Vec::new() };
     args.format.print(&status, |_| in_words(&status, &holders, width()) + "\n")?;
-    Ok(ExitCode::Success)
+    Ok(exit_code(&status))
+}
+
+fn exit_code(status: &LabStatus) -> ExitCode {
+    let mut findings = Vec::new();
+    // In maintenance mode, Patroni would not fail over.
+    if !status.problems.is_empty() || status.paused {
+        findings.push(Consequence::Harm);
+    }
+    if !status.unseen.is_empty() {
+        findings.push(Consequence::Unknown);
+    }
+    ExitCode::of_findings(findings)
+}
+
+fn health_in_words(status: &LabStatus) -> &'static str {
+    if status.healthy {
+        "healthy"
+    } else if status.problems.is_empty() && !status.unseen.is_empty() {
+        "health unknown"
+    } else {
+        "not healthy"
+    }
 }
 
 /// `holders` are the nodes that hold the virtual address.
@@ -41,6 +80,7 @@ fn in_words(status: &LabStatus, holders: &[&str], width: u16) -> String {
         lines.push(format!("{holder} holds the virtual address"));
     }
     lines.extend_from_slice(&status.problems);
+    lines.extend_from_slice(&status.unseen);
     lines.join("\n")
 }
 
@@ -55,7 +95,7 @@ fn of_system(system: &str, status: &LabStatus, width: u16) -> String {
         [host.name.clone(), host.address.clone(), host.role.as_deref().unwrap_or("-").to_owned(), servers]
     });
     let table = ruled(["machine", "address", "role", "processes"], rows, width);
-    let health = if status.healthy { "healthy" } else { "not healthy" };
+    let health = health_in_words(status);
     let has_roles = status.hosts.iter().any(|host| host.role.is_some());
     let leader = status.leader.as_deref().unwrap_or(if has_roles { "none" } else { "unknown" });
     let is_peer = status.hosts.iter().any(|host| host.name == leader && host.role.as_deref() == Some("peer"));
@@ -78,7 +118,7 @@ fn of_patroni(status: &LabStatus, width: u16) -> String {
     });
     let headings = ["machine", "address", "role", "state", "timeline", "processes", "HAProxy"];
     let table = ruled(headings, rows, width);
-    let health = if status.healthy { "healthy" } else { "not healthy" };
+    let health = health_in_words(status);
     let paused = if status.paused { ", in maintenance mode" } else { "" };
     format!(
         "lab {}: {health}, leader {}, Patroni {}{paused}\n{table}",
@@ -137,6 +177,25 @@ mod tests {
             ["a 7", "b does not run", "\nno node leads"].iter().all(|part| shown.contains(part)),
             "{shown}"
         );
+    }
+
+    #[test]
+    fn only_a_lab_that_is_seen_to_be_healthy_gives_exit_code_0() {
+        let one = || vec!["pg2".to_owned()];
+        let found = |lacks, unseen| LabStatus::default().with_checkup(Checkup { lacks, unseen });
+        for (status, health, code) in [
+            (found(vec![], vec![]), "healthy", 0),
+            (LabStatus { paused: true, ..found(vec![], vec![]) }, "healthy", 1),
+            (found(one(), one()), "not healthy", 1),
+            (found(vec![], one()), "health unknown", 3),
+            (
+                LabStatus { problems: one(), ..LabStatus::default() }.with_checkup(Checkup::default()),
+                "not healthy",
+                1,
+            ),
+        ] {
+            assert_eq!((health_in_words(&status), exit_code(&status) as u8), (health, code), "{status:?}");
+        }
     }
 
     #[test]

@@ -4,13 +4,14 @@ use std::{
     path::PathBuf,
     sync::mpsc::{self, Receiver, SyncSender},
     thread,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use jiff::Zoned;
 use miette::IntoDiagnostic;
 
 use super::{
+    findings::{Finding, Memory},
     hosts::{self, HostReport, PERIOD},
     silence::SilentHosts,
 };
@@ -30,6 +31,10 @@ use netsplit_model::{
     events::{Event, EventSink, Source, Trouble},
 };
 use netsplit_report::screen::{ClusterState, Now};
+
+/// How long the end of a watch waits for what is undecided, such as a standby that has not moved yet, or the next write.
+const LAST_LOOK: Duration = Duration::from_secs(4);
+const GLANCE: Duration = Duration::from_millis(100);
 
 /// The cluster's state, which [`Feed::take_in`] updates.
 pub(super) struct Feed {
@@ -59,6 +64,7 @@ struct Observers {
     /// The addresses of the pods, and those that the agent of this machine has.
     addresses: (SeenAddresses, PodAddresses),
     _logs: PodLogs,
+    memory: Memory,
 }
 
 impl Feed {
@@ -91,6 +97,7 @@ impl Feed {
             _kubernetes: ApiWatch::begin(&inventory, &sink),
             addresses: (addresses, PodAddresses::of(&inventory)),
             _logs: PodLogs::follow(&inventory, &sink),
+            memory: Memory::default(),
             file,
             writes,
             sink,
@@ -151,10 +158,37 @@ impl Feed {
                 self.seen.take_cuts(now, &host, cuts);
             }
         }
-        for event in self.silent.events(now.boot) {
-            self.seen.take(&event);
+        let events = self.silent.events(now.boot);
+        for event in &events {
+            self.seen.take(event);
         }
-        self.seen.changed(now.boot)
+        let changes = self.seen.changed(now.boot);
+        if let Some(observers) = &mut self.observers {
+            observers.memory.take(events, &changes, now.boot);
+        }
+        changes
+    }
+
+    /// Ends the watch, and returns what speaks against exit code 0. A recording has its own verdict, so its feed returns nothing.
+    pub(super) fn findings(mut self) -> Vec<Finding> {
+        let began = Instant::now();
+        loop {
+            let now = now();
+            self.take_in(&now);
+            let Some(Observers { memory, writes, .. }) = &self.observers else { return Vec::new() };
+            let cluster = self.seen.cluster();
+            let mut findings = match self.seen.why_out_of_date() {
+                Some(why) => vec![Finding::Unseen(why.to_owned())],
+                None => memory.at_the_end(cluster, *writes, now.boot),
+            };
+            let is_unhealthy = findings.iter().any(|finding| matches!(finding, Finding::NotHealthy(_)));
+            let is_decided = findings.is_empty() || is_unhealthy && !writes;
+            if !self.seen.is_first_look(now.boot) && (is_decided || began.elapsed() >= LAST_LOOK) {
+                findings.extend(memory.on_the_way(cluster, *writes, now.boot));
+                return findings;
+            }
+            thread::sleep(GLANCE);
+        }
     }
 }
 

@@ -12,8 +12,11 @@ use rustix::{
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::feed::{Feed, now};
-use crate::cli::{ExitCode, interrupt::Interrupt, output::say};
+use super::{
+    Ending,
+    feed::{Feed, now},
+};
+use crate::cli::{interrupt::Interrupt, output::say};
 use netsplit_judge::record::Transition;
 use netsplit_model::visible::visible;
 use netsplit_report::{
@@ -52,17 +55,17 @@ pub(in crate::cli) struct ChangeLine<'a> {
 
 /// Prints changes until the reader goes away, a signal comes, or the watch is over.
 pub(super) fn print(
-    mut feed: Feed,
+    feed: &mut Feed,
     look: ScreenLook,
     format: Format,
     interrupt: &Interrupt,
     is_over: &mut dyn FnMut() -> bool,
-) -> miette::Result<ExitCode> {
+) -> miette::Result<Ending> {
     let mut outlet = Outlet::default();
     let (mut begun, mut unenforced) = (false, Vec::new());
     loop {
         if interrupt.came() {
-            return Ok(ExitCode::Interrupted);
+            return Ok(Ending::Interrupted);
         }
         let now = now();
         for transition in feed.take_in(&now) {
@@ -83,7 +86,7 @@ pub(super) fn print(
         // The last lines are written, unless the reader takes no more.
         let has_written = outlet.waiting.len() < queued;
         if flowing? == Flow::Closed || !has_written && is_over() {
-            return Ok(ExitCode::Success);
+            return Ok(Ending::Over);
         }
     }
 }

@@ -10,10 +10,11 @@ use crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifier
 use miette::{IntoDiagnostic, WrapErr};
 
 use super::{
+    Ending,
     feed::{Feed, now},
     terminal::{Suspend, SuspendSignal, Terminal, takes_more},
 };
-use crate::cli::{ExitCode, interrupt::Interrupt};
+use crate::cli::interrupt::Interrupt;
 use netsplit_report::screen::{ScreenLook, ScrollBy, ScrollState, draw};
 
 /// The longest delay in handling a signal or new events.
@@ -27,26 +28,26 @@ const SIGNAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Shows the screen until a key or a signal ends it.
 pub(super) fn show(
-    feed: Feed,
+    feed: &mut Feed,
     look: ScreenLook,
     interrupt: &Interrupt,
     suspend: &Suspend,
     is_over: &mut dyn FnMut() -> bool,
-) -> miette::Result<ExitCode> {
+) -> miette::Result<Ending> {
     match follow(feed, look, interrupt, suspend, is_over) {
         // The terminal is gone, and its signal is on the way.
-        Err(_) if interrupt.comes_within(SIGNAL_TIMEOUT) => Ok(ExitCode::Interrupted),
+        Err(_) if interrupt.comes_within(SIGNAL_TIMEOUT) => Ok(Ending::Interrupted),
         ended => ended,
     }
 }
 
 fn follow(
-    mut feed: Feed,
+    feed: &mut Feed,
     look: ScreenLook,
     interrupt: &Interrupt,
     suspend: &Suspend,
     is_over: &mut dyn FnMut() -> bool,
-) -> miette::Result<ExitCode> {
+) -> miette::Result<Ending> {
     let mut terminal = Terminal::enter(look)
         .into_diagnostic()
         .wrap_err("the terminal cannot be used for a screen; `netsplit watch | cat` prints lines instead")?;
@@ -57,8 +58,8 @@ fn follow(
         for command in commands(&keys) {
             drawn = None;
             match command {
-                Some(KeyCommand::Quit) => return Ok(ExitCode::Success),
-                Some(KeyCommand::Interrupt) => return Ok(ExitCode::Interrupted),
+                Some(KeyCommand::Quit) => return Ok(Ending::Over),
+                Some(KeyCommand::Interrupt) => return Ok(Ending::Interrupted),
                 Some(KeyCommand::Suspend) => terminal.lend(Suspend::stop).into_diagnostic()?,
                 Some(KeyCommand::Go(by)) => scroll.go(by),
                 Some(KeyCommand::Next) => scroll.next(),
@@ -68,10 +69,10 @@ fn follow(
             }
         }
         if interrupt.came() {
-            return Ok(ExitCode::Interrupted);
+            return Ok(Ending::Interrupted);
         }
         if is_over() {
-            return Ok(ExitCode::Success);
+            return Ok(Ending::Over);
         }
         while let Some(asked) = suspend.asked().into_diagnostic()? {
             drawn = None;

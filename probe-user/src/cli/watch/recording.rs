@@ -69,8 +69,8 @@ pub(super) fn record(
         });
         let viewed = has_begun.recv().ok().map(|()| {
             say(&format!("recording into {}", directory.display()));
-            let feed = Feed::of_a_recording(inventory, args.writes, events, view.is_a_screen())?;
-            view.show(feed, &|| recorder.is_finished())
+            let mut feed = Feed::of_a_recording(inventory, args.writes, events, view.is_a_screen())?;
+            view.show(&mut feed, &|| recorder.is_finished())
         });
         is_over.store(true, Ordering::Relaxed);
         if args.writes && viewed.is_some() {

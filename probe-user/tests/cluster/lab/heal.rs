@@ -10,14 +10,13 @@ use netsplit_lab::{EtcdMembers, Lab, LabError, LabMachine, Options};
 use netsplit_model::cluster::LocalConnection;
 use rustix::process::Signal;
 
-use crate::fixture::{Name, poll_until};
+use crate::fixture::{Name, is_healthy, poll_until};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
 fn heal(lab: &Lab) -> Vec<String> {
     let healed = lab.heal(PATIENCE, &|| false).unwrap_or_else(|error| panic!("{error}"));
-    let status = lab.status().unwrap();
-    assert!(status.healthy && !status.paused, "{status:?}");
+    assert!(is_healthy(lab), "{:?}", lab.status());
     healed.repaired
 }
 

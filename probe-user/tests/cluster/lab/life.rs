@@ -7,7 +7,7 @@ use netsplit_model::cluster::Inventory;
 use rustix::process::Signal;
 
 use super::assert_private;
-use crate::fixture::{Name, datapaths_of, patroni_comes_from, poll_until};
+use crate::fixture::{Name, datapaths_of, is_healthy, patroni_comes_from, poll_until};
 
 #[test]
 fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
@@ -15,7 +15,7 @@ fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
     let lab = name.up(&name.fast());
 
     let status = lab.status().unwrap();
-    assert!(status.healthy, "{status:?}");
+    assert!(is_healthy(&lab), "{status:?}");
     let leader = status.leader.clone().unwrap();
     let up = |proxy: &str| status.haproxy.iter().filter(|s| s.proxy == proxy && s.is_up()).count();
     assert_eq!((up("primary"), up("replica")), (1, 2), "{:?}", status.haproxy);
@@ -66,7 +66,7 @@ fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
     // The replica's key in etcd outlives the replica, so the list of members alone does not prove that the replica is back.
     poll_until("the replica is back", || {
         let status = lab.status().unwrap();
-        lab.pids(replica).postmaster.is_some() && status.healthy && status.leader.as_ref() == Some(&leader)
+        lab.pids(replica).postmaster.is_some() && is_healthy(&lab) && status.leader.as_ref() == Some(&leader)
     });
 
     // A signal reaches only processes of the machine that is named.

@@ -13,7 +13,7 @@ use netsplit_lab::{EtcdMembers, Lab, LabMachine, Options, Pids, Settings};
 use netsplit_model::cluster::{Client, LocalConnection, Target};
 
 use crate::{
-    fixture::{Name, patroni_comes_from, poll_until, report, spawn, wait_for_words, write},
+    fixture::{Name, is_healthy, patroni_comes_from, poll_until, report, spawn, wait_for_words, write},
     harness::netsplit_command,
 };
 
@@ -30,7 +30,7 @@ fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {
         let second = scope.spawn(|| two.up(&odd));
         (first.join().unwrap(), second.join().unwrap())
     });
-    assert!(first.status().unwrap().healthy && second.status().unwrap().healthy);
+    assert!(is_healthy(&first) && is_healthy(&second));
 
     let leader = second.status().unwrap().leader.unwrap();
     assert_eq!(patroni_comes_from(&two, &leader), "socket");
@@ -54,7 +54,7 @@ fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {
 
     first.down().unwrap();
     one.assert_gone();
-    assert!(second.status().unwrap().healthy, "the other lab does not notice");
+    assert!(is_healthy(&second), "the other lab does not notice");
     assert_eq!((made_of(&second), second.status().unwrap().leader), (before, Some(leader)));
     second.down().unwrap();
     two.assert_gone();

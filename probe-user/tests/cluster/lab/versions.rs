@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::symlink, path::Path};
 
 use netsplit_lab::{Lab, LabError, Layout, Options};
 
-use crate::fixture::{Name, TestLab};
+use crate::fixture::{Name, TestLab, is_healthy};
 
 /// The version of Debian 12. It lists a streaming replica as `running`, and calls the primary a `master`.
 const OLD: &str = "3.0.2";
@@ -13,7 +13,7 @@ const OLD: &str = "3.0.2";
 fn an_old_patroni_comes_up_healthy_and_is_repaired() {
     let lab = TestLab::with("old", |fast| Options { patroni: OLD.to_owned(), ..fast });
     let status = lab.status().unwrap();
-    assert!(status.healthy && status.patroni == OLD, "{status:?}");
+    assert!(is_healthy(&lab) && status.patroni == OLD, "{status:?}");
     let table = String::from_utf8(lab.name.netsplit("status").output().unwrap().stdout).unwrap();
     assert!(table.contains("Patroni 3.0.2"), "{table}");
 
@@ -27,7 +27,7 @@ fn an_old_patroni_comes_up_healthy_and_is_repaired() {
 
     // netsplit sees and ends maintenance mode as with a new version.
     lab.patronictl(&["pause", "--wait"]);
-    assert!(lab.status().unwrap().paused);
+    assert!(lab.status().unwrap().paused && !is_healthy(&lab));
     let healed = lab.heal(std::time::Duration::from_mins(1), &|| false).unwrap();
     assert_eq!(healed.repaired, ["ended maintenance mode"]);
     assert_eq!(lab.options().patroni, OLD);

@@ -95,7 +95,7 @@ fn each_obstacle_has_its_state_and_no_server_complains() {
     let report = json(&doctor.out);
     let rows: Vec<_> =
         report["findings"].as_array().unwrap().iter().filter(|row| row["what"] == "paths").collect();
-    assert!(doctor.code == Some(0) && rows.len() == 1 && rows[0]["verdict"] == "lacking", "{doctor:?}");
+    assert!(doctor.code != Some(0) && rows.len() == 1 && rows[0]["risk"] == "breaks-failover", "{doctor:?}");
 
     cluster.lab.signal_patroni(b, Signal::KILL);
     // The socket outlives the signal for a moment.

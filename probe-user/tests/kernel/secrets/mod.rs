@@ -27,7 +27,7 @@ const COMMANDS: &[(&str, &[i32])] = &[
     ("check cluster.toml lab.toml patroni.toml scenario.toml shop.toml", &[0]),
     ("discover NODES --system system.toml --out found/hosts.toml", &[0]),
     ("discover --plain NODES --force --out found/hosts.toml", &[0]),
-    ("doctor --cluster cluster.toml", &[0, 3]),
+    ("doctor --cluster cluster.toml", &[0, 1, 3]),
     ("doctor --cluster patroni.toml --format json", &[3]),
     ("paths --cluster cluster.toml", &[0, 1, 3]),
     ("paths --cluster patroni.toml --login --yes --format json", &[1, 3]),

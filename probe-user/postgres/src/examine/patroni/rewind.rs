@@ -20,7 +20,7 @@ use crate::{
 };
 use netsplit_host::{PatroniConfig, path_on};
 use netsplit_model::{
-    agent::{Ability, CheckResult},
+    agent::{Ability, CheckResult, Risk},
     cluster::{Inventory, Node, is_truthy},
     paths::{HbaLine, HbaLogin},
 };
@@ -120,7 +120,7 @@ fn local_warning(lines: &[HbaLine], login: &HbaLogin, ways: &[Option<IpAddr>]) -
         );
         let lines = ways.iter().map(line).collect::<Vec<_>>().join(" and ");
         let fix = format!("add {lines} to `pg_hba` of Patroni or to the file, before any line that rejects it");
-        CheckResult::fails("pg_rewind", Ability::Lacking, seen, &fix)
+        CheckResult::fails("pg_rewind", Ability::Lacking, seen, &fix).with_risk(Risk::BreaksFailover)
     })
 }
 
@@ -142,7 +142,7 @@ fn warning(cluster: &Inventory, node: &Node, lines: &[HbaLine], login: &HbaLogin
         "add a line such as `host {} {user} {from} scram-sha-256` for each node to `pg_hba` of Patroni or to the file, before any line that rejects it",
         database.as_deref().unwrap_or("replication")
     );
-    Some(CheckResult::fails("pg_rewind", Ability::Lacking, seen, &fix))
+    Some(CheckResult::fails("pg_rewind", Ability::Lacking, seen, &fix).with_risk(Risk::BreaksFailover))
 }
 
 #[cfg(test)]

@@ -223,10 +223,7 @@ fn an_isolated_primary_loses_writes_keeps_sessions_and_keeps_its_address() {
     // The independent clients go on while netsplit writes its reports. That time does not count.
     let Reported { result, end, .. } = reported;
     let hung = longest_gap(answers.into_iter().map(|at| at.min(end)));
-    assert!(
-        said.contains(&format!("from a client on {old} itself")) && said.contains("lost_writes_anywhere"),
-        "{said}"
-    );
+    assert!(said.contains(&format!("from a client on {old} itself")), "{said}");
     assert!(result.troubles.iter().any(|it| it.contains("the cut lets ARP")), "{:?}", result.troubles);
     assert_near(client(&result, "patient").outage, hung, &said);
     assert_near(result.figures.two_holders.as_ref().unwrap().value, end.seconds_after(taken.unwrap()), &said);

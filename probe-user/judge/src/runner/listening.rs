@@ -307,22 +307,22 @@ mod tests {
 
     #[test]
     fn a_cut_marks_its_ports_without_a_server_if_all_machines_answer() {
-        let marked = |keys: &str, ask: Ask<'_>| {
+        let without_server = |keys: &str, ask: Ask<'_>| {
             let (policy, cluster, roles) = (policy(keys), cluster(), Roles::default());
             let targets = Targets { cluster: Some(&cluster), local: Target::Local };
             let plan = resolve(&policy, &targets, &roles).unwrap();
             let mut rules = policy.as_written(&plan, &targets, &roles);
             mark_ports_without_a_server(&mut rules, &policy, &cluster, ask);
-            let marked = rules[0].entries.iter().filter(|entry| entry.has_no_server);
-            marked.map(|entry| entry.written.clone()).collect::<Vec<_>>().join(" ")
+            let entries = rules[0].entries.iter().filter(|entry| entry.has_no_server);
+            entries.map(|entry| entry.written.clone()).collect::<Vec<_>>().join(" ")
         };
         let all_answer = |on: &Target, lookup: &Lookup| Ok(answer(on, lookup));
-        assert_eq!(marked("ports = [5432, 6432, 6423, 53]", &all_answer), "6423 53");
-        assert_eq!(marked("ports = [5432, 6423]\nmust_hit = false", &all_answer), "");
+        assert_eq!(without_server("ports = [5432, 6432, 6423, 53]", &all_answer), "6423 53");
+        assert_eq!(without_server("ports = [5432, 6423]\nmust_hit = false", &all_answer), "");
         let one_is_down = |on: &Target, lookup: &Lookup| {
             if on.to_string() == "ssh:db2" { Err("down".to_owned()) } else { Ok(answer(on, lookup)) }
         };
-        assert_eq!(marked("ports = [5432, 6432]", &one_is_down), "");
+        assert_eq!(without_server("ports = [5432, 6432]", &one_is_down), "");
     }
 
     #[test]

@@ -29,8 +29,8 @@ use netsplit_model::{
     clients::ClusterIdentity,
     clock::BootInstant,
     cluster::{Inventory, Protected},
-    cut::{CutId, CutRehearsal, CutRequest, CutStatus},
-    events::{Event, EventSink, OrphanedActions, Reverted, Source, Trouble},
+    cut::{CutDoubt, CutId, CutRehearsal, CutRequest, CutStatus},
+    events::{Event, EventSink, OrphanedActions, Reverted, Source},
     lock,
     policy::{Found, Lookup, Plan},
     proof::PlannedEdge,
@@ -51,7 +51,7 @@ pub struct Local {
     /// The ids of all cuts that it has made or taken over.
     own_ids: Arc<Mutex<BTreeSet<CutId>>>,
     /// The doubts about its cuts that the record has.
-    doubts: Mutex<BTreeSet<String>>,
+    doubts: Mutex<BTreeSet<(CutId, CutDoubt)>>,
     other_cuts: Mutex<Option<OtherCuts>>,
     until_end: UntilEnd,
     watch: Mutex<Option<Watch>>,
@@ -182,15 +182,15 @@ impl Local {
             .then(|| Prover::start(Arc::new(ThisMachine), cut.clone(), edges, self.events.clone()));
         entry.observers = Some((prover, counting));
         drop(own_cuts);
-        self.record_doubts(&cut::parts_of(cut).unwrap_or_default());
+        self.record_doubts(cut, &cut::parts_of(cut).unwrap_or_default());
         Ok(())
     }
 
     /// Records each way in which this host's network can now lead packets around a cut, unless the record has it.
-    fn record_doubts(&self, parts: &[CutStatus]) {
+    fn record_doubts(&self, cut: &CutId, parts: &[CutStatus]) {
         for doubt in doubts(parts, self.cluster.as_ref()) {
-            if lock(&self.doubts).insert(doubt.clone()) {
-                self.events.send(Event::now(None, Source::Cut, None, Trouble(doubt)));
+            if lock(&self.doubts).insert((cut.clone(), doubt.clone())) {
+                self.events.send(doubt.into_event(cut));
             }
         }
     }
@@ -219,7 +219,7 @@ impl Local {
         }
         // NAT or a firewall can have begun during the cut.
         if lock(&self.own_ids).contains(id) {
-            self.record_doubts(&ended);
+            self.record_doubts(id, &ended);
         }
         Ok(Answer::Parts(ended))
     }

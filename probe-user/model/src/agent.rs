@@ -365,6 +365,9 @@ pub struct OtherHosts {
     pub own: String,
     /// The hosts whose cuts it neither lists nor ends.
     pub others: BTreeSet<String>,
+    /// Whether the host itself may have cuts that it does not list, because it cannot read them.
+    #[serde(default)]
+    pub has_unreadable_cuts: bool,
 }
 
 /// The purpose of watching a cluster.

@@ -11,7 +11,7 @@ use crate::{
 };
 use netsplit_model::{
     clock::BootInstant,
-    cut::{CutStatus, RuleStatus},
+    cut::{CutStatus, RuleStatus, hiding_all},
 };
 
 /// Returns everything that `status` knows. `now` and `wall` are the same moment.
@@ -30,7 +30,7 @@ pub fn exposition(cuts: &[CutStatus], now: BootInstant, wall: Timestamp) -> Expo
 }
 
 fn add_cuts(out: &mut Exposition, cuts: &[CutStatus]) {
-    let in_force = cuts.iter().filter(|cut| !cut.expired).count();
+    let in_force = cuts.iter().filter(|cut| !cut.expired && hiding_all(&cut.rules).is_empty()).count();
     out.gauge(
         "cuts_in_force",
         None,
@@ -73,6 +73,15 @@ fn add_state(out: &mut Exposition, cuts: &[CutStatus], now: BootInstant) {
         "1 if the lease has ended and the cut is not removed yet; otherwise 0.",
         cuts.iter().map(|cut| (of_cut(cut), f64::from(cut.expired))),
     );
+    let hidden: Vec<_> = cuts.iter().filter(|cut| !hiding_all(&cut.rules).is_empty()).collect();
+    if !hidden.is_empty() {
+        out.gauge(
+            "cut_hidden",
+            None,
+            "1 for each cut whose packets other cuts decide first. It does not count as in force.",
+            hidden.into_iter().map(|cut| (of_cut(cut), 1.0)),
+        );
+    }
     out.gauge(
         "cut_unenforced_interfaces",
         None,

@@ -2,6 +2,7 @@
 
 mod during;
 mod planned_cut;
+mod proof;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,9 +17,11 @@ use serde::Serialize;
 
 use during::During;
 use planned_cut::PlannedCut;
+use proof::Flaw;
 
 use super::{
     ExitCode,
+    hidden::hidden_sentences,
     output::{Format, print, print_json, say, width},
     planned::{PolicyArgs, plan_table},
     protect::ProtectArgs,
@@ -34,11 +37,11 @@ use netsplit_model::{
     clock::BootInstant,
     cut::{
         Backend, BackendChoice, Cut, CutId, CutRequest, CutStatus, DEFAULT_LEASE, HookStatus, PlannedHooks,
-        TcFlavour,
+        TcFlavour, hiding_all,
     },
     events::{Payload, closed_in_words, within_in_words},
     policy::{Plan, Policy},
-    proof::{Edge, EdgeVerdict, PlannedEdge},
+    proof::{Edge, PlannedEdge},
 };
 
 /// Block or delay traffic for a limited time, and print the cut's id.
@@ -81,8 +84,8 @@ pub(super) struct Args {
     cut_own_session: bool,
     #[command(flatten)]
     protect: ProtectArgs,
-    /// Once the cut is in force, send a test packet from each peer, and say within a second whether it was blocked. Exit
-    /// code 4 if one got through or met another fault; the cut stays
+    /// Once the cut is in force, send a test packet for each pair of hosts. Exit code 0 only if each pair is confirmed; 3 if one is not
+    /// proven; 4 if a packet got through or met another fault, or if other cuts hide a rule. The cut stays
     #[arg(long, conflicts_with = "dry_run")]
     prove: bool,
     /// Print the plan, let the kernel check its programs or rules, and cut nothing
@@ -110,6 +113,9 @@ pub(super) struct Applied<'a> {
     lease_s: f64,
     /// The state of the cut on each node.
     nodes: &'a [CutStatus],
+    /// The ids of the cuts that together decide all its packets first, on all its nodes. Missing if the cut is not hidden.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    hidden_by: Vec<CutId>,
     /// The measured time within which the cut came into force on all its nodes, in microseconds. Missing if it has only one node.
     #[serde(skip_serializing_if = "Option::is_none")]
     within_us: Option<u64>,
@@ -143,7 +149,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     }
 
     let lease = args.lease.unwrap_or(DEFAULT_LEASE);
-    let request = planned.request(&*agent, lease)?;
+    let earlier = planned.earlier_cuts(&*agent);
+    let request = planned.request(&*agent, lease, &earlier, &survey)?;
     let edges = request.edges.clone();
     let written = if during.is_some() { planned.rules_as_written() } else { Vec::new() };
     let mut cut = enforce(args, &*agent, request, during.as_mut())?;
@@ -151,19 +158,25 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
     let proven = if args.prove { prove(&*agent, &mut cut, edges) } else { Ok(()) };
+    planned.mark_hidden(&mut cut, earlier);
     if let Err(error) = proven.and_then(|()| tell(args, &policy, &cut, lease)) {
         return Err(revert_after_error(&*agent, &cut, error));
     }
 
-    let leaked = edges_of(&cut).any(|edge| edge.verdict == EdgeVerdict::Leaked);
+    let flaws = if args.prove { Flaw::all_of(&cut.nodes, planned.plan.nodes.len()) } else { Vec::new() };
     if let Some(during) = during {
+        // The command's own packets can prove what no probe has proven.
+        let leaked = flaws.iter().any(|flaw| matches!(flaw, Flaw::Leaked(_)));
         let moved = || survey.lapses(&cut.id, address_lookup(planned.cluster.as_ref()));
         let code = during.run(&*agent, &cut, &written, leaked, &moved)?;
         drop(agent);
         // The command can have any exit code, and `ExitCode` has only netsplit's own.
         process::exit(code.into());
     }
-    Ok(if leaked { ExitCode::RunInvalid } else { ExitCode::Success })
+    if !flaws.is_empty() {
+        say(&format!("the cut is not proven: {}", listed(&flaws, "; ")));
+    }
+    Ok(ExitCode::of_findings(flaws.iter().map(Flaw::consequence)))
 }
 
 /// Says why `auto` has chosen nft, unless the plan has a rule that nft cannot enforce.
@@ -206,7 +219,15 @@ fn prove(agent: &dyn Agent, cut: &mut Cut, edges: Vec<PlannedEdge>) -> miette::R
     // Probing takes a while, and an operator who interrupts it needs the id to end the cut.
     say(&format!("sending test packets into {}", cut.id));
     let request = Request::Prove { cut: cut.id.clone(), edges };
-    cut.nodes = agent.call(request, TO_THE_END).map_err(refused)?;
+    let mut proven: Vec<CutStatus> = agent.call(request, TO_THE_END).map_err(refused)?;
+    // This reading may lack the other cuts.
+    for part in &mut proven {
+        let Some(before) = cut.nodes.iter().find(|before| before.node == part.node) else { continue };
+        for (rule, before) in part.rules.iter_mut().zip(&before.rules) {
+            rule.hidden_by.clone_from(&before.hidden_by);
+        }
+    }
+    cut.nodes = proven;
     Ok(())
 }
 
@@ -234,6 +255,7 @@ fn tell(args: &Args, policy: &Policy, cut: &Cut, lease: Duration) -> miette::Res
             id: cut.id.to_string(),
             lease_s: lease.as_secs_f64(),
             nodes: &cut.nodes,
+            hidden_by: hiding_all(cut.nodes.iter().flat_map(|node| &node.rules)),
             within_us: cut.within_us(),
             clock_error_us: cut.clock_error_us,
             closed_sockets: &cut.closed_sockets,
@@ -241,17 +263,24 @@ fn tell(args: &Args, policy: &Policy, cut: &Cut, lease: Duration) -> miette::Res
         Format::Table => {
             for node in &cut.nodes {
                 say(&rules_in_words(node, &args.policy.defaults(policy)));
-                let is_working =
-                    |hook: &&HookStatus| !hook.detached && node.rules.iter().any(|it| hook.enforces(it));
+                let is_working = |hook: &&HookStatus| {
+                    !hook.detached && node.rules.iter().any(|it| it.hidden_by.is_empty() && hook.enforces(it))
+                };
                 let working = listed(node.hooks.iter().filter(is_working), ", ");
                 if !working.is_empty() {
                     say(&format!("{}: in force on {working}", node.node));
+                }
+                for sentence in hidden_sentences(node) {
+                    say(&format!("{}: {sentence}", node.node));
                 }
                 for place in node.unenforced() {
                     say(&format!("{}: {}; {}", node.node, place.in_words(), place.fix()));
                 }
             }
-            if let Some(within) = cut.within_us() {
+            let is_hidden_somewhere = cut.nodes.iter().any(|node| !hiding_all(&node.rules).is_empty());
+            if let Some(within) = cut.within_us()
+                && !is_hidden_somewhere
+            {
                 say(&within_in_words(within, cut.clock_error_us));
             }
             for (node, sockets) in &cut.closed_sockets {
@@ -330,6 +359,7 @@ mod tests {
                     id,
                     lease_s: 60.0,
                     nodes: &nodes,
+                    hidden_by: vec![CutId::random()],
                     within_us: Some(30),
                     clock_error_us: None,
                     closed_sockets: &closed_sockets,

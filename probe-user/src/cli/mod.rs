@@ -16,6 +16,7 @@ mod examples;
 mod exit;
 mod explain;
 mod help;
+mod hidden;
 mod hunt;
 mod interrupt;
 mod lab;

@@ -101,7 +101,7 @@ impl PolicyArgs {
         let mut roles = roles.with_sites(sites.clone());
         let plan =
             resolve_asking(policy, &self.targets(cluster), &mut roles, |on, lookup| asker.ask(on, lookup));
-        roles.unknown_ways().iter().for_each(|doubt| say(doubt));
+        roles.unknown_ways().iter().for_each(|doubt| say(&doubt.what));
         plan.map(|plan| (plan, roles)).map_err(|error| {
             self.at_part(error.origin, "cannot be resolved", &error.why(), &error.fix())
                 .unwrap_or_else(|| error.into())
@@ -122,8 +122,8 @@ impl PolicyArgs {
     ) -> AddressSurvey {
         let targets = Targets { cluster, local: self.on.clone() };
         let survey = roles.survey_addresses(policy, plan, &targets, look_up_in_passing);
-        for warning in &survey.warnings {
-            say(warning);
+        for doubt in &survey.doubts {
+            say(&doubt.what);
         }
         survey
     }

@@ -276,7 +276,7 @@ mod tests {
     fn each_host_that_was_not_asked_and_has_cuts_is_reported_once() {
         let sees = |own: &str, others: &[&str]| {
             let others = others.iter().map(|&other| other.to_owned()).collect();
-            Ok(OtherHosts { own: own.to_owned(), others })
+            Ok(OtherHosts { own: own.to_owned(), others, has_unreadable_cuts: false })
         };
         let fails = || Err(Refused::of(RefusalReason::Host, "out of memory".to_owned()));
         let db1 = "ssh:db1: other hosts on its kernel, such as containers, have cuts that this command neither lists nor \

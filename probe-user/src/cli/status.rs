@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::{
     ExitCode,
     exit::outcome,
+    hidden::{addresses_of, hidden_sentences, is_machine_of, places_of},
     output::{print, print_json, say, width},
     revert::about_other_hosts,
 };
@@ -22,10 +23,11 @@ use crate::{
 use netsplit_judge::verdict::proof::Proven;
 use netsplit_model::shell;
 use netsplit_model::{
-    agent::{PutBack, Request, TO_THE_END},
+    agent::{OtherHosts, PutBack, Refused, Request, TO_THE_END},
     clock::BootInstant,
     cluster::{InventoryFile, Target},
-    cut::{CutStatus, HookStatus, RuleStatus},
+    consequence::Consequence,
+    cut::{CutPlace, CutStatus, HookStatus, RuleStatus, mark_hidden},
     document::counted,
     events::{LeftBehind, Payload},
     proof::EdgeVerdict,
@@ -39,6 +41,8 @@ use netsplit_report::{TrafficTable, prometheus::Dialect, status::exposition, tab
 /// ends it. Prints nothing on stdout if no cut is in force. Also names the servers that a run has stopped, the cluster that it has put
 /// into maintenance mode, and the run if its netsplit command is gone. Also says if other hosts on the same kernel, such as containers, have cuts that
 /// it does not list.
+///
+/// A rule is hidden if other cuts decide all its packets first. The exit code is 3 if a host does not answer, or if a cut cannot be read.
 ///
 /// With `-v`, also lists who was hit: the packets of each peer and port, the busiest first.
 #[derive(Debug, clap::Args)]
@@ -96,10 +100,20 @@ pub(super) struct Status<'a> {
     traffic: &'a [RuleTraffic],
 }
 
+/// What one host has answered.
+struct HostCuts {
+    places: Vec<CutPlace>,
+    traffic: CutTraffic,
+    left: PutBack,
+    others: Result<OtherHosts, Refused>,
+    /// Whether it may have further cuts, which it cannot read.
+    is_incomplete: bool,
+}
+
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let on = args.cluster.or(&args.on)?;
     let lists_traffic = args.format == Format::Json || args.format == Format::Table && verbose;
-    let (answers, failed) = ask_hosts(&on, |agent, places| {
+    let (mut answers, failed) = ask_hosts(&on, |agent, places| {
         let cuts = cuts_on(agent, places)?;
         // Places are parts of this machine, and what killed runs have left behind is asked of the whole machine.
         let left = match places {
@@ -111,19 +125,26 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         } else {
             CutTraffic::default()
         };
-        Ok(((cuts, traffic), left, agent.call(Request::OtherHosts, TO_THE_END)))
+        let cuts = places_of(cuts, None, |target| addresses_of(agent, target));
+        let others: Result<OtherHosts, Refused> = agent.call(Request::OtherHosts, TO_THE_END);
+        // It is unknown where such a cut is, so it matters only for a list of the whole host.
+        let is_incomplete = places.is_empty() && others.as_ref().is_ok_and(|seen| seen.has_unreadable_cuts);
+        Ok(HostCuts { places: cuts, traffic, left, others, is_incomplete })
     });
     if answers.is_empty() {
         return outcome(failed);
     }
-    let others = about_other_hosts(answers.iter().map(|(host, (_, _, others))| (host, others)));
+    let others = about_other_hosts(answers.iter().map(|(host, seen)| (host, &seen.others)));
     for message in &others {
         say(message);
     }
     let (mut cuts, mut left_behind, mut traffic) = (Vec::new(), Vec::new(), CutTraffic::default());
     let cluster = args.cluster.file()?;
-    let mut has_unlisted = !others.is_empty();
-    for (host, ((mut listed, of_host), left, _)) in answers {
+    let is_incomplete = answers.iter().any(|(_, seen)| seen.is_incomplete);
+    let mut has_unlisted = !others.is_empty() || is_incomplete;
+    mark_hidden_across(&mut answers, cluster.as_ref());
+    for (host, HostCuts { places, traffic: of_host, left, .. }) in answers {
+        let mut listed: Vec<_> = places.into_iter().flat_map(|place| place.cuts).collect();
         if let Some(cluster) = &cluster {
             let all = listed.len();
             listed.retain(is_of_cluster(cluster, &host));
@@ -170,7 +191,24 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
             ))?;
         }
     }
-    outcome(failed)
+    outcome(failed)?;
+    Ok(ExitCode::of_findings(is_incomplete.then_some(Consequence::Unknown)))
+}
+
+/// Marks the rules that cuts on their senders hide. The senders can be other hosts.
+fn mark_hidden_across(answers: &mut [(Target, HostCuts)], cluster: Option<&InventoryFile>) {
+    let mut places = Vec::new();
+    for (_, seen) in answers.iter() {
+        places.extend(seen.places.iter().cloned());
+    }
+    for place in &mut places {
+        let target = &place.cuts[0].target;
+        place.is_of_cluster = cluster.is_some_and(|file| is_machine_of(&file.inventory, target));
+    }
+    mark_hidden(&mut places);
+    for (place, marked) in answers.iter_mut().flat_map(|(_, seen)| &mut seen.places).zip(places) {
+        *place = marked;
+    }
 }
 
 /// Keeps the tables of the listed cuts, and names their nodes as the list does. A cut calls the place of its `apply` `local`.
@@ -219,11 +257,19 @@ fn rules(cuts: &[CutStatus], now: BootInstant, width: u16) -> Table {
             let worst =
                 cut.hooks.iter().filter(|hook| hook.enforces(rule)).filter_map(HookStatus::lapse).min();
             let state = worst.iter().map(|lapse| lapse.word().to_uppercase()).collect();
-            let hits = [state, hits(rule, now), proof(cut, rule)].concat().join("\n");
+            let hits = [state, hidden(rule), hits(rule, now), proof(cut, rule)].concat().join("\n");
             rows.push([cut.id.to_string(), cut.node.clone(), words, hits, left.clone()]);
         }
     }
     ruled(["cut", "node", "rule", "hits", "time left"], rows, width)
+}
+
+/// Names the cuts that hide a rule.
+fn hidden(rule: &RuleStatus) -> Vec<String> {
+    if rule.hidden_by.is_empty() {
+        return Vec::new();
+    }
+    vec![format!("HIDDEN by {}", listed(&rule.hidden_by, ", "))]
 }
 
 /// Describes how many packets a rule hit, and when.
@@ -256,13 +302,16 @@ fn proof(cut: &CutStatus, rule: &RuleStatus) -> Vec<String> {
     counted.into_iter().flatten().collect()
 }
 
-/// Lists the edges that leak, each with the reason, and the open interfaces. It is printed in addition to the table.
+/// Lists the edges that leak, each with the reason, the hidden rules, and the open interfaces. It is printed in addition to the table.
 fn leaks(cuts: &[CutStatus]) -> String {
     let mut text = String::new();
     for cut in cuts {
         for edge in cut.edges.iter().filter(|edge| edge.verdict == EdgeVerdict::Leaked) {
             // Writing to a string cannot fail.
             let _ = writeln!(text, "{} {edge} {}: {}", cut.id, edge.verdict, edge.why);
+        }
+        for sentence in hidden_sentences(cut) {
+            let _ = writeln!(text, "{} {}: {sentence}", cut.id, cut.node);
         }
         // An edge that leaks has named the broken part.
         let has_leak = cut.edges.iter().any(|edge| edge.verdict == EdgeVerdict::Leaked);

@@ -1,6 +1,8 @@
 //! Cuts: their names, the requests for them, and their status.
 
 mod backend;
+mod doubt;
+mod hidden;
 mod id;
 mod lapse;
 pub mod random;
@@ -8,6 +10,9 @@ mod request;
 mod status;
 
 pub use backend::{Backend, HookKind, UnsupportedRule};
+pub use doubt::{CutDoubt, DoubtKind};
+#[doc(hidden)]
+pub use hidden::{CutPlace, hidden_in_words, hiding_all, mark_hidden};
 pub use id::CutId;
 #[doc(hidden)]
 pub use lapse::Lapse;

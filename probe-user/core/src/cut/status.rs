@@ -97,6 +97,7 @@ impl CutStatus {
                 bytes: 888,
                 first: Some(at(90)),
                 last: None,
+                hidden_by: Vec::new(),
             }],
             edges: Vec::new(),
         }
@@ -233,6 +234,10 @@ pub struct RuleStatus {
     pub first: Option<BootInstant>,
     /// When the rule hit the last packet, in nanoseconds since boot. `null` if it hit none, and always `null` with nft.
     pub last: Option<BootInstant>,
+    /// The ids of the cuts that together decide all packets of the rule first. The rule hits nothing until one of them ends. Missing if
+    /// the rule is not hidden.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hidden_by: Vec<CutId>,
 }
 
 impl RuleStatus {

@@ -5,10 +5,11 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Payload, kind::as_recorded};
+use super::{Event, Payload, Source, Trouble, kind::as_recorded};
 use crate::{
     clock::BootInstant,
-    cut::{CutId, CutStatus, Lapse, RuleStatus},
+    consequence::Consequence,
+    cut::{CutDoubt, CutId, CutStatus, Lapse, RuleStatus},
     policy::{Action, PlannedRule, part_of, rule_in_words},
     proof::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge},
 };
@@ -148,6 +149,39 @@ impl Payload for Unenforced {
         match &self.unread {
             Some(why) => format!("netsplit could not look for open interfaces ({why})"),
             None => self.reason().in_words(&self.interface),
+        }
+    }
+}
+
+/// A cut that may differ from what its policy means, so that a run cannot pass.
+#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+pub struct DoubtedCut {
+    /// The cut's id.
+    pub cut: String,
+    /// The way in which it may differ.
+    pub doubt: CutDoubt,
+}
+
+impl DoubtedCut {
+    /// Returns what the doubt means for the verdict.
+    pub const fn consequence(&self) -> Consequence {
+        self.doubt.kind.consequence()
+    }
+}
+
+impl Payload for DoubtedCut {
+    fn in_words(&self) -> String {
+        format!("cut {}: {}", self.cut, self.doubt)
+    }
+}
+
+impl CutDoubt {
+    /// Returns the event that records the doubt about a cut. A note is a trouble.
+    pub fn into_event(self, cut: &CutId) -> Event {
+        if self.kind.consequence() == Consequence::Note {
+            Event::now(None, Source::Cut, None, Trouble(self.what))
+        } else {
+            Event::now(None, Source::Cut, None, DoubtedCut { cut: cut.to_string(), doubt: self })
         }
     }
 }

@@ -47,7 +47,7 @@ pub use client::{
     ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice,
     RowsUnread, TableRemoved, WriteOutcome,
 };
-pub use cut::{Applied, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
+pub use cut::{Applied, DoubtedCut, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
 pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
 pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
 #[doc(hidden)]
@@ -204,6 +204,8 @@ kinds! {
     Trouble(Trouble),
     /// A cut is not in force on an interface of `node`. There is one such event for each cut and interface.
     Unenforced(Unenforced),
+    /// Packets may have a way around a cut, or netsplit could not probe each of its pairs of hosts.
+    DoubtedCut(DoubtedCut),
     /// A stop, a pause, a lost link or a loss of power is over on `node`.
     FaultEnded(FaultEnded),
     /// The rows of all clients that the leader has more than once after the run.

@@ -19,6 +19,7 @@ mod words;
 #[doc(hidden)]
 pub use except::addresses_without;
 pub use except::{Exception, Exceptions, SparedInterfaces};
+pub(crate) use except::{Obstacle, stopping_cuts};
 pub use iptables::iptables_as_toml;
 pub(crate) use model::LOOPBACK;
 pub use model::{Action, Direction, Flows, Peer, Policy, Port, PortRange, Protocol};

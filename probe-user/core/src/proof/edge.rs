@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ProbeMet, RuleId};
-use crate::{cluster::Target, policy::Action};
+use crate::{cluster::Target, cut::CutDoubt, policy::Action};
 
 /// An edge before netsplit probes it. An edge is a node and a peer between which a rule cuts the traffic.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -34,6 +34,14 @@ pub struct PlannedEdge {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[doc(hidden)]
     pub lacks_neighbours: bool,
+    /// Whether a probe can vanish for another reason than the cut: one end is no node, or the port is none that the cluster needs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub may_be_filtered: bool,
+    /// A way around the cut that was known when it began. Nothing confirms the edge then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub way_around: Option<CutDoubt>,
     /// The probe for this edge (`Ok`), or the reason why netsplit cannot probe it (`Err`).
     #[serde(rename = "aim")]
     pub probe: Result<PlannedProbe, String>,
@@ -154,6 +162,8 @@ impl PlannedEdge {
             interfaces: Vec::new(),
             peer,
             lacks_neighbours: false,
+            may_be_filtered: false,
+            way_around: None,
             probe,
             probe_source: None,
         }

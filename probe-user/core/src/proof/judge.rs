@@ -20,17 +20,28 @@ pub fn edges_enforced(
     let mut edges = Vec::with_capacity(planned.len());
     for edge in planned {
         let (verdict, why) = match verdict_of_probes(edge, planned, probes, by_nft) {
+            // If a probe has not reached the rule, other traffic can still prove it.
+            Some((EdgeVerdict::NoTraffic, why)) if edge.may_be_filtered => {
+                match verdict_of_counters(edge, planned, counters, &why) {
+                    confirmed @ (EdgeVerdict::Confirmed, _) => confirmed,
+                    _ => (EdgeVerdict::NoTraffic, why),
+                }
+            }
             Some(judged) => judged,
-            None => verdict_of_counters(edge, planned, counters),
+            None => verdict_of_counters(edge, planned, counters, &why_not_probed(edge)),
         };
-        edges.push(Edge {
+        let mut judged = Edge {
             node: edge.node.clone(),
             rule: edge.rule,
             peer: edge.peer.clone(),
             to: edge.probe.as_ref().ok().map(|planned| planned.to),
             verdict,
             why,
-        });
+        };
+        if let Some(way_around) = &edge.way_around {
+            way_around.withdraw_proof(&mut judged);
+        }
+        edges.push(judged);
     }
     edges
 }
@@ -72,20 +83,25 @@ fn passed_datagram(probe: &EdgeProbe, planned: &[PlannedEdge]) -> Option<(EdgeVe
         .then(|| (EdgeVerdict::NoTraffic, why.to_owned()))
 }
 
-/// Returns the verdict on an edge that was not probed.
+fn why_not_probed(edge: &PlannedEdge) -> String {
+    match &edge.probe {
+        Err(why) => format!("no probe can be made: {why}"),
+        Ok(_) => "no probe was made".to_owned(),
+    }
+}
+
+/// Returns the verdict on an edge of which no probe proves anything. `why_not` is the reason for that.
 fn verdict_of_counters(
     edge: &PlannedEdge,
     planned: &[PlannedEdge],
     counters: &[RuleHits],
+    why_not: &str,
 ) -> (EdgeVerdict, String) {
     let rule = edge.rule_id();
     let packets: u64 = counters.iter().filter(|hits| hits.rule == rule).map(|hits| hits.packets).sum();
     // A counter belongs to a rule, so it says something about an edge only if the rule has no other.
-    let alone = planned.iter().filter(|other| other.rule_id() == rule).count() == 1;
-    let why_not = match &edge.probe {
-        Err(why) => format!("no probe can be made: {why}"),
-        Ok(_) => "no probe was made".to_owned(),
-    };
+    let alone =
+        planned.iter().filter(|other| other.rule == edge.rule && other.node == edge.node).count() == 1;
     let hit = format!("the rule hit {}", counted(packets, "packet"));
     match packets {
         0 => (EdgeVerdict::NoTraffic, format!("nothing was hit, and {why_not}")),
@@ -112,6 +128,10 @@ fn judge(edge: &PlannedEdge, probe: &EdgeProbe, by_nft: bool) -> (EdgeVerdict, S
         ProbeMet::NoWay => {
             (EdgeVerdict::NoTraffic, "the network has no route there, with or without the cut".to_owned())
         }
+        ProbeMet::Silence | ProbeMet::Rejected if edge.may_be_filtered && probe.hits < probe.probes => (
+            EdgeVerdict::NoTraffic,
+            "a probe did not reach the rule: the peer may be down, or a firewall may be in between".to_owned(),
+        ),
         ProbeMet::NobodyListens => (
             EdgeVerdict::NoTraffic,
             "no server listens there, so there is no connection whose packets could be hit".to_owned(),

@@ -7,11 +7,12 @@
 //! | Verdict | Means |
 //! |---|---|
 //! | CONFIRMED | a probe met exactly the fault that the policy names, and the rule was hit at least once for each probe; or no probe was made, but the rule was hit, sends no answer and has only this edge |
-//! | NO-TRAFFIC | neither a probe nor a counter proves anything |
+//! | NO-TRAFFIC | neither a probe nor a counter proves anything, or packets may have a way around the cut |
 //! | LEAKED | a probe got through, or met another fault, or did not hit the rule that it had to hit |
 
 mod edge;
 mod judge;
+mod outside;
 mod path;
 mod plan;
 mod power;
@@ -19,5 +20,5 @@ mod probe;
 
 pub use edge::{Edge, EdgeVerdict, PlannedEdge, PlannedProbe, ProbeKind, RuleHits};
 pub use judge::{edges, edges_enforced};
-pub use plan::planned_edges;
+pub use plan::{EVERYONE, edges_to_prove, planned_edges};
 pub use probe::{EdgeProbe, ProbeMet, RuleId};

@@ -42,7 +42,8 @@ pub(super) struct ProbeEnd {
 /// The path of a probe.
 pub(super) struct Path<'a> {
     pub(super) client: &'a ProbeEnd,
-    pub(super) server: &'a Target,
+    /// `None` for a host that netsplit cannot enter.
+    pub(super) server: Option<&'a Target>,
     pub(super) to: SocketAddr,
     /// The port that the client must use, if the rule needs a certain one.
     pub(super) from_port: Option<u16>,
@@ -57,6 +58,8 @@ pub(super) struct ExpectedResult {
     pub(super) tries: u32,
     /// How many hits of that rule it causes at most.
     pub(super) own_hits: u64,
+    /// Whether a packet of the probe leaves the client's host.
+    pub(super) leaves_client: bool,
 }
 
 /// The rules of each cut on each of its targets, in the order in which a packet meets the cuts.
@@ -84,7 +87,7 @@ impl EarlierEffects {
         self.delay_ns += rule.delay.map_or(0, |delay| delay.time_ns + delay.jitter_ns);
         self.duplications += u32::from(rule.action == Action::Duplicate);
         if rule.action.stops() && rule.narrowing.is_open() {
-            Err("an earlier cut already decides these packets")
+            Err("an earlier cut already decided these packets when this one began")
         } else if rule.action.stops() {
             Err("an earlier cut stops some of these packets")
         } else if rule.action == Action::Throttle || self.delay_ns > MOST_EARLIER_DELAY_NS {
@@ -142,6 +145,7 @@ impl<'a> Rules<'a> {
                         // An answer goes to the packet's sender; the other end hears nothing.
                         met: if to_server || goes_on { answer } else { ProbeMet::Silence },
                         tries: rule.tries(),
+                        leaves_client: goes_on || !at_client || way == Way::Ingress || tcp_flags & ACK != 0,
                         by: RuleId { node: cut.node.node.clone(), rule: rule.origin },
                         own_hits: u64::from(2_u16.saturating_pow(earlier.duplications))
                             * match (to_server, carries) {
@@ -175,7 +179,7 @@ impl CutRules<'_> {
         let from_port = path.from_port.unwrap_or(ANY_CLIENT_PORT);
         let (client, server) = ((path.client.address, from_port), (path.to.ip(), path.to.port()));
         let (target, own, peer) =
-            if at_client { (&path.client.target, client, server) } else { (path.server, server, client) };
+            if at_client { (&path.client.target, client, server) } else { (path.server?, server, client) };
         if *target != self.node.target {
             return None;
         }
@@ -184,7 +188,7 @@ impl CutRules<'_> {
                 way,
                 peer: peer.0,
                 own: Some(own.0),
-                loopback: path.client.target == *path.server,
+                loopback: path.server == Some(&path.client.target),
                 narrowed_hit: true,
             },
             carries,

@@ -1,28 +1,44 @@
 //! The edges of a plan, and the probes that can be made on them.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use ipnet::IpNet;
 
 use super::{
-    PlannedEdge, PlannedProbe, ProbeMet,
+    PlannedEdge, PlannedProbe, ProbeKind, ProbeMet,
+    outside::{OutsidePeer, outside_peers},
     path::{ExpectedResult, Path, ProbeEnd, Rules},
 };
 use crate::cluster::Server;
 use crate::{
     cluster::{Inventory, Node},
-    policy::{NodePlan, Peer, Plan, PlannedRule, PortRange, Protocol, part_of},
+    policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
     traffic::CLIENT_PORTS,
 };
 
 /// The port to probe for a rule without ports, if no inventory gives a better one.
 const ANY_PORT: u16 = 5432;
 
-/// The most prefixes of a rule that are edges of their own. If there are more, all together are one edge.
-const MOST_PREFIXES: usize = 16;
+/// The port to probe for a rule without ports, if an earlier cut decides the packets for the usual one: discard (RFC 863).
+const SPARE_PORT: u16 = 9;
 
-/// Why there is no probe to or from a machine of etcd or `HAProxy`: a firewall may keep the nodes from it, which would look like a cut.
+/// How often `apply --prove` tries a connection through a rule that hits only some. A loss of 5 % misses all of them once in 28,000 times.
+const MANY_TRIES: u32 = 200;
+
+/// The name of the peer of a rule without `peers`, if no inventory has nodes for it.
+pub const EVERYONE: &str = "everyone";
+
+/// Why a run sends no probe to or from a machine of etcd or `HAProxy`.
 const ONLY_NODES: &str = "netsplit probes only between nodes";
+
+/// What the probes of a plan are for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    /// They stay between the nodes, because a run counts its seconds from the first hit. Real traffic proves the other edges.
+    Run,
+    /// They are all that proves the cut, so they go wherever netsplit can send one.
+    Proof,
+}
 
 /// Returns the edges of a plan: for each rule, its node with each peer that it is cut from, port by port. For a range of ports,
 /// only the first port is probed.
@@ -30,19 +46,47 @@ const ONLY_NODES: &str = "netsplit probes only between nodes";
 /// `earlier` has an entry for each cut in force on each node. A packet meets these first. Without an inventory, no probe can start from a
 /// peer, and each prefix is an edge without a probe.
 pub fn planned_edges(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
+    edges_for(Purpose::Run, plan, cluster, earlier)
+}
+
+/// Does the same for `apply --prove`. Probes also go to and from the other machines of the inventory, and from a node to the hosts
+/// outside it.
+pub fn edges_to_prove(plan: &Plan, cluster: Option<&Inventory>, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
+    let cluster = cluster.map(Inventory::with_lab_machines);
+    edges_for(Purpose::Proof, plan, cluster.as_deref(), earlier)
+}
+
+fn edges_for(
+    purpose: Purpose,
+    plan: &Plan,
+    cluster: Option<&Inventory>,
+    earlier: &[NodePlan],
+) -> Vec<PlannedEdge> {
     let rules = Rules::of(plan, earlier);
     let port = cluster.and_then(port_of_system);
     let mut edges = Vec::new();
     for node in &plan.nodes {
-        let own = cluster.and_then(|cluster| cluster.node(&node.node));
+        let own = cluster.and_then(|cluster| match purpose {
+            Purpose::Run => cluster.node(&node.node),
+            Purpose::Proof => cluster.machine(&node.node),
+        });
         let origins: Vec<_> = node.rules.iter().map(|rule| rule.origin).collect();
         for (index, rule) in node.rules.iter().enumerate() {
             if is_covered_by_part_with_ports(rule, node) {
                 continue;
             }
-            let rule = RuleOnNode { node, rule, part: part_of(&origins, index), own, port, rules: &rules };
+            let rule = RuleOnNode {
+                purpose,
+                cluster,
+                node,
+                rule,
+                part: part_of(&origins, index),
+                own,
+                port,
+                rules: &rules,
+            };
             edges.extend(rule.own_edges());
-            edges.extend(rule.peer_edges(cluster));
+            edges.extend(rule.peer_edges());
         }
     }
     let mut all_rules = plan.nodes.iter().chain(earlier).flat_map(|node| &node.rules);
@@ -78,6 +122,8 @@ fn has_ports(protocol: Protocol) -> bool {
 
 /// A rule on its node.
 struct RuleOnNode<'a> {
+    purpose: Purpose,
+    cluster: Option<&'a Inventory>,
     node: &'a NodePlan,
     rule: &'a PlannedRule,
     part: Option<usize>,
@@ -103,6 +149,8 @@ impl RuleOnNode<'_> {
             interfaces: self.rule.interfaces.clone(),
             peer: peer.to_owned(),
             lacks_neighbours: false,
+            may_be_filtered: false,
+            way_around: None,
             probe,
             probe_source: None,
         }
@@ -141,22 +189,17 @@ impl RuleOnNode<'_> {
     }
 
     /// Returns the edges between the node and its peers.
-    fn peer_edges(&self, cluster: Option<&Inventory>) -> Vec<PlannedEdge> {
+    fn peer_edges(&self) -> Vec<PlannedEdge> {
         if !self.rule.interfaces.is_empty() && self.rule.interfaces.iter().all(|name| name == "lo") {
             return Vec::new();
         }
-        let why_no_probe = match (cluster, self.own) {
-            (None, _) => "no inventory says how to enter it",
-            (Some(_), None) => ONLY_NODES,
-            (Some(_), Some(_)) => "it is not a node of the inventory",
-        };
         let hosts_all_nodes =
-            cluster.is_some_and(|cluster| cluster.nodes.iter().all(|node| self.shares_host(node)));
+            self.cluster.is_some_and(|cluster| cluster.nodes.iter().all(|node| self.shares_host(node)));
         if self.rule.peers.is_empty() && self.own.is_none() && !hosts_all_nodes {
-            return vec![self.edge("everyone", Err(why_no_probe.to_owned()))];
+            return self.outside_edges(&OutsidePeer::everyone());
         }
 
-        let nodes = cluster.map_or_default(|cluster| cluster.nodes.as_slice());
+        let nodes = self.cluster.map_or_default(|cluster| cluster.nodes.as_slice());
         let mut edges = Vec::new();
         for other in nodes {
             // The edge on `lo` stands for the other nodes of the same host.
@@ -165,8 +208,13 @@ impl RuleOnNode<'_> {
                 edges.extend(self.peer(other));
             }
         }
-        for peer in self.outside_peers(nodes) {
-            edges.push(self.edge(&peer, Err(why_no_probe.to_owned())));
+        // The nodes stand for everyone, and so they do for what exceptions leave of everyone.
+        let is_for_everyone = self.rule.peers.iter().any(|prefix| prefix.prefix_len() <= 2);
+        if self.purpose == Purpose::Proof && is_for_everyone && !edges.is_empty() {
+            return edges;
+        }
+        for peer in outside_peers(&self.rule.peers, nodes, self.purpose == Purpose::Proof) {
+            edges.extend(self.outside_edges(&peer));
         }
         edges
     }
@@ -175,24 +223,66 @@ impl RuleOnNode<'_> {
         node.transport == self.node.target
     }
 
-    /// Returns the names of the rule's prefixes that contain none of these nodes and are not loopback. Too many of them get
-    /// one name, such as `20 prefixes`.
-    fn outside_peers(&self, nodes: &[Node]) -> Vec<String> {
-        let mut outside = Vec::new();
-        for &prefix in &self.rule.peers {
-            let has_node = nodes.iter().flat_map(Node::addresses).any(|address| prefix.contains(&address));
-            if !has_node && !prefix.addr().is_loopback() {
-                outside.push(Peer::Prefix(prefix));
+    fn is_node(&self, machine: &Node) -> bool {
+        self.cluster.is_some_and(|cluster| cluster.node(&machine.name).is_some())
+    }
+
+    /// Returns the edges to a peer that is no node.
+    fn outside_edges(&self, peer: &OutsidePeer) -> Vec<PlannedEdge> {
+        if self.purpose == Purpose::Proof
+            && let Some(edges) = self.machine_edges(peer).or_else(|| self.outgoing_edges(peer))
+        {
+            return edges;
+        }
+        let why = match (self.cluster, self.own) {
+            (None, _) => "no inventory says how to enter it",
+            (Some(_), None) if self.purpose == Purpose::Run => ONLY_NODES,
+            (Some(_), None) => "the inventory lacks the rule's host",
+            (Some(_), Some(_)) => "it is not a node of the inventory",
+        };
+        vec![self.edge(&peer.name, Err(why.to_owned()))]
+    }
+
+    /// Returns the edges to a peer that is a machine of the inventory, such as one of etcd.
+    fn machine_edges(&self, peer: &OutsidePeer) -> Option<Vec<PlannedEdge>> {
+        if self.own.is_none() || !peer.is_host {
+            return None;
+        }
+        let machine = self.cluster?.machines().into_iter().find(|machine| machine.address == peer.address)?;
+        // The edge on `lo` stands for the rule's own host.
+        Some(if self.shares_host(machine) { Vec::new() } else { self.peer(machine) })
+    }
+
+    /// Returns edges whose probes start on the node, if the rule hits the connections that the node opens to the peer.
+    fn outgoing_edges(&self, peer: &OutsidePeer) -> Option<Vec<PlannedEdge>> {
+        if source_port(&self.rule.ports).is_some() {
+            return None;
+        }
+        let unspecified: IpAddr =
+            if peer.address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let own = self.own.map(|node| node.address).filter(|own| own.is_ipv4() == peer.address.is_ipv4());
+        let client = ProbeEnd { target: self.node.target.clone(), address: own.unwrap_or(unspecified) };
+        let mut edges = Vec::new();
+        for port in probed_ports(&self.rule.peer_ports, self.port.unwrap_or(ANY_PORT)) {
+            let to = SocketAddr::new(peer.address, port);
+            let path = Path { client: &client, to, from_port: None, server: None };
+            // The policy does not name this address, so the probe must not get there.
+            let expected = self.rules.expected_result(&path, self.rule.probe_kind());
+            if !peer.is_host && expected.is_ok_and(|expected| expected.leaves_client) {
+                return None;
             }
+            let probe = self.probe(&path);
+            let probe_source = own.filter(|_| probe.is_ok());
+            edges.push(PlannedEdge { probe_source, may_be_filtered: true, ..self.edge(&peer.name, probe) });
         }
-        if outside.len() > MOST_PREFIXES {
-            return vec![format!("{} prefixes", outside.len())];
-        }
-        outside.iter().map(Peer::to_string).collect()
+        edges.iter().any(|edge| edge.probe.is_ok()).then_some(edges)
     }
 
     fn peer(&self, other: &Node) -> Vec<PlannedEdge> {
         let Some(own) = self.own else {
+            if self.purpose == Purpose::Proof {
+                return self.outside_edges(&OutsidePeer::host(other.name.clone(), other.address));
+            }
             return vec![self.edge(&other.name, Err(ONLY_NODES.to_owned()))];
         };
         if own.address.is_ipv4() != other.address.is_ipv4() {
@@ -208,7 +298,14 @@ impl RuleOnNode<'_> {
                 address: node.rest_address.filter(|_| is_rest).unwrap_or(node.address),
             })
         };
-        self.probed_edges(&other.name, ends, Some(server))
+        let mut edges = self.probed_edges(&other.name, ends, Some(server));
+        // A firewall may keep the nodes from the other machines.
+        if !self.is_node(own) || !self.is_node(other) {
+            for edge in &mut edges {
+                edge.may_be_filtered = true;
+            }
+        }
+        edges
     }
 
     /// Returns an edge with its probe for each range of the service's ports. `ends` returns the client and the server for a port.
@@ -224,29 +321,22 @@ impl RuleOnNode<'_> {
         } else {
             (&rule.ports, &rule.peer_ports)
         };
-        let any = self.port.or(service.map(|node| node.postgres_port)).unwrap_or(ANY_PORT);
-        let ports: Vec<u16> = if at_server.is_empty() {
-            vec![any]
-        } else {
-            // What an exception leaves of all ports is probed at the service's port, if it has that.
-            let is_rest = |range: &PortRange| range.first == 1 || range.last == u16::MAX;
-            let port = |range: &PortRange| {
-                if is_rest(range) && (range.first..=range.last).contains(&any) { any } else { range.first }
-            };
-            at_server.iter().map(port).collect()
-        };
-        let from_port = match at_client.as_slice() {
-            [] => None,
-            ranges if ranges.iter().any(|range| range.contains(CLIENT_PORTS)) => None,
-            [range, ..] => Some(range.first),
-        };
         let edge = |port| {
             let [client, server] = ends(port);
             let to = SocketAddr::new(server.address, port);
-            let probe = self.probe(&Path { client: &client, to, from_port, server: &server.target });
+            let from_port = source_port(at_client);
+            let probe = self.probe(&Path { client: &client, to, from_port, server: Some(&server.target) });
             PlannedEdge { probe_source: probe.is_ok().then_some(client.address), ..self.edge(peer, probe) }
         };
-        ports.into_iter().map(edge).collect()
+        let usual = self.port.or(service.map(|node| node.postgres_port)).unwrap_or(ANY_PORT);
+        let edges: Vec<_> = probed_ports(at_server, usual).into_iter().map(edge).collect();
+        if self.purpose == Purpose::Proof && at_server.is_empty() && edges[0].probe.is_err() {
+            let spare = edge(SPARE_PORT);
+            if spare.probe.is_ok() {
+                return vec![PlannedEdge { may_be_filtered: true, ..spare }];
+            }
+        }
+        edges
     }
 
     fn probe(&self, path: &Path<'_>) -> Result<PlannedProbe, String> {
@@ -254,14 +344,17 @@ impl RuleOnNode<'_> {
             return Err(why.to_owned());
         }
         let kind = self.rule.probe_kind();
-        let ExpectedResult { met, by, own_hits, tries } = self.rules.expected_result(path, kind)?;
+        let ExpectedResult { met, by, own_hits, mut tries, .. } = self.rules.expected_result(path, kind)?;
         if met == ProbeMet::Passes {
             return Err(format!("rule {} of {} lets these packets pass", by.rule + 1, by.node));
+        }
+        if self.purpose == Purpose::Proof && tries > 1 && kind == ProbeKind::Connect {
+            tries = MANY_TRIES;
         }
         Ok(PlannedProbe {
             from: path.client.target.clone(),
             to: path.to,
-            server: Some(path.server.clone()),
+            server: path.server.cloned(),
             from_port: path.from_port,
             kind,
             expect: met,
@@ -270,6 +363,27 @@ impl RuleOnNode<'_> {
             own_hits,
         })
     }
+}
+
+/// Returns a port of each range of a server's ports. `usual` stands for all ports.
+fn probed_ports(ranges: &[PortRange], usual: u16) -> Vec<u16> {
+    if ranges.is_empty() {
+        return vec![usual];
+    }
+    let port = |range: &PortRange| {
+        // What an exception leaves of all ports is probed at the service's port, if it has that.
+        let is_rest = range.first == 1 || range.last == u16::MAX;
+        if is_rest && (range.first..=range.last).contains(&usual) { usual } else { range.first }
+    };
+    ranges.iter().map(port).collect()
+}
+
+/// Returns the port from which a client must connect to be in these ranges; `None` if the kernel's choice is in them.
+fn source_port(ranges: &[PortRange]) -> Option<u16> {
+    if ranges.iter().any(|range| range.contains(CLIENT_PORTS)) {
+        return None;
+    }
+    ranges.first().map(|range| range.first)
 }
 
 #[cfg(test)]

@@ -6,27 +6,27 @@ use super::{nat::NodeWithNat, nft, warnings::warn_once};
 use netsplit_host::within;
 use netsplit_model::{
     cluster::Target,
-    cut::{Backend, CutStatus},
+    cut::{CutDoubt, CutStatus},
     policy::NodePlan,
 };
 
-/// Reads the network of a cut's node as it is now, and returns a sentence for each way. Warns of those that are new to this process.
+/// Reads the network of a cut's node as it is now, and returns a doubt for each way. Warns of those that are new to this process.
 #[doc(hidden)]
-pub fn warn_of_doubts(part: &CutStatus) -> Vec<String> {
+pub fn warn_of_doubts(part: &CutStatus) -> Vec<CutDoubt> {
     let rules = part.rules.iter().map(|status| status.rule.clone()).collect();
     let node = NodePlan { node: part.node.clone(), target: part.target.clone(), rules };
-    let by_nft = part.rules.iter().any(|status| status.backend == Backend::Nft);
-    warn_of_node(&node, NodeWithNat::read(&node).as_ref(), by_nft)
+    let doubts = doubts_of_node(&node, NodeWithNat::read(&node).as_ref(), part.is_by_nft());
+    for doubt in &doubts {
+        warn_once(&doubt.what);
+    }
+    doubts
 }
 
-/// Does the same for a node whose NAT has been read.
-pub(super) fn warn_of_node(node: &NodePlan, nat: Option<&NodeWithNat<'_>>, by_nft: bool) -> Vec<String> {
+/// Returns the doubts about the rules of a node whose NAT has been read.
+pub(super) fn doubts_of_node(node: &NodePlan, nat: Option<&NodeWithNat<'_>>, by_nft: bool) -> Vec<CutDoubt> {
     let mut doubts = nat.map_or_default(|nat| nat.doubts(by_nft));
     if by_nft {
         doubts.extend(nft::doubts(node));
-    }
-    for doubt in &doubts {
-        warn_once(doubt);
     }
     doubts
 }

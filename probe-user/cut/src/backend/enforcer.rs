@@ -94,6 +94,12 @@ pub trait Enforcer: fmt::Debug + Sync {
     /// Returns every cut that it enforces on this machine.
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;
 
+    /// Returns the cuts that it enforces in the calling thread's network namespace.
+    fn cuts_here(&self) -> Result<Vec<CutStatus>, CutError>;
+
+    /// Returns whether it may enforce cuts that [`Self::status`] does not list, because they cannot be read.
+    fn has_unreadable_cuts(&self) -> bool;
+
     /// Returns whom the rules of these cuts have hit. There is nothing if it does not count by peer and port.
     #[doc(hidden)]
     fn traffic(&self) -> Result<CutTraffic, CutError> {

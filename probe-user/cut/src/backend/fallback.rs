@@ -6,22 +6,23 @@
 use super::{
     Capabilities, CutError, Enforcer, Nft,
     datapath::{DatapathError, Ebpf},
-    doubts::warn_of_node,
+    doubts::doubts_of_node,
     nat::NodeWithNat,
+    warnings::warn_once,
     why_nft,
 };
 use netsplit_model::{
     causes::in_a_line,
-    cut::{Backend, BackendChoice},
+    cut::{Backend, BackendChoice, CutDoubt},
     policy::{Direction, NodePlan},
 };
 
 /// Makes an attempt with the enforcer for this choice. With `auto`, repeats it with nft if eBPF fails, and says why. An
-/// attempt that fails must leave nothing in force.
+/// attempt that fails must leave nothing in force. It gets the doubts about each node under its enforcer.
 pub(crate) fn with_enforcer<T>(
     choice: BackendChoice,
     nodes: &[NodePlan],
-    mut attempt: impl FnMut(&'static dyn Enforcer) -> Result<T, CutError>,
+    mut attempt: impl FnMut(&'static dyn Enforcer, &[Vec<CutDoubt>]) -> Result<T, CutError>,
 ) -> Result<T, CutError> {
     let rules = || nodes.iter().flat_map(|node| &node.rules);
     // Only netfilter knows the socket of a packet that arrives.
@@ -30,9 +31,11 @@ pub(crate) fn with_enforcer<T>(
     let with_nat: Vec<_> = nodes.iter().map(NodeWithNat::read).collect();
     let mut attempt = |backend: Backend| {
         let by_nft = backend == Backend::Nft;
-        let done = attempt(if by_nft { &Nft } else { &Ebpf })?;
-        for (node, nat) in nodes.iter().zip(&with_nat) {
-            warn_of_node(node, nat.as_ref(), by_nft);
+        let with_nat = nodes.iter().zip(&with_nat);
+        let doubts: Vec<_> = with_nat.map(|(node, nat)| doubts_of_node(node, nat.as_ref(), by_nft)).collect();
+        let done = attempt(if by_nft { &Nft } else { &Ebpf }, &doubts)?;
+        for doubt in doubts.iter().flatten() {
+            warn_once(&doubt.what);
         }
         Ok::<_, CutError>(done)
     };

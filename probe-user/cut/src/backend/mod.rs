@@ -43,7 +43,7 @@ pub(crate) use lock::PATIENCE;
 pub use lock::{Busy, lock_holder};
 pub(crate) use netsplit_host::{POD_PRIVILEGE_FIX, privilege_fix};
 pub use netsplit_host::{PRIVILEGE_FIX, missing_capabilities, missing_for_ebpf};
-pub(crate) use nft::journals as nft_journals;
 pub use nft::{Nft, NftError};
+pub(crate) use nft::{forwards_packets, journals as nft_journals};
 pub use real_time::{RealTimePriority, run_on_time};
 pub use whose::{HostId, RevertScope};

@@ -7,12 +7,15 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
-    CutError, protect, sockets, ssh_session,
+    CutError, hidden, protect, sockets, ssh_session,
     start::{Controller, arm, commit, wait},
 };
-use crate::backend::{
-    BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, history, holds_on,
-    warnings::tell_of_own_peers, with_enforcer,
+use crate::{
+    backend::{
+        BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, history, holds_on,
+        warnings::tell_of_own_peers, with_enforcer,
+    },
+    probe::lacks_link,
 };
 use netsplit_host::within;
 use netsplit_model::{
@@ -20,6 +23,7 @@ use netsplit_model::{
     cluster::{Protected, Target},
     cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, PlannedHooks, random},
     policy::{NodePlan, Plan},
+    proof::{EVERYONE, PlannedEdge},
 };
 
 /// Prepares a plan on all its nodes, and puts it in force when the controller wants it to start. Returns `None` if the
@@ -38,8 +42,14 @@ pub(super) fn apply_for(
     let plan = protect::with_needed_arp(&request.plan, &request.protect, request.cut_own_session)?;
     let targets: Vec<&Target> = request.plan.nodes.iter().map(|node| &node.target).collect();
     // Another enforcer can take over only until the controller hears that the nodes are prepared.
-    let outcome = with_enforcer(request.choice, &request.plan.nodes, |enforcer| {
+    let outcome = with_enforcer(request.choice, &request.plan.nodes, |enforcer, doubts| {
         let mut request = CutRequest { plan: plan.clone(), ..request.clone() };
+        for (node, doubts) in plan.nodes.iter().zip(doubts) {
+            leave_out_unreachable(node, &mut request.edges);
+            for doubt in doubts {
+                doubt.note_in(request.edges.iter_mut().filter(|edge| edge.node == node.node));
+            }
+        }
         if enforcer.repeats_chance() {
             // 32 bits only, so that an operator can type the seed again.
             request.plan.settle_seeds(|| u32::from_ne_bytes(random::bytes()).into());
@@ -67,6 +77,17 @@ pub(super) fn apply_for(
             Err(error)
         }
         Outcome::NotStarted(error) => Err(error),
+    }
+}
+
+/// Removes the edges to everyone from a node that has only `lo`, if their rule has an edge there.
+fn leave_out_unreachable(node: &NodePlan, edges: &mut Vec<PlannedEdge>) {
+    let of_node = edges.iter().filter(|edge| edge.node == node.node);
+    let on_lo: BTreeSet<_> = of_node.filter(|edge| edge.peer == "lo").map(|edge| edge.rule).collect();
+    let leads_out =
+        |edge: &PlannedEdge| edge.node == node.node && edge.peer == EVERYONE && on_lo.contains(&edge.rule);
+    if edges.iter().any(leads_out) && lacks_link(&node.target) {
+        edges.retain(|edge| !leads_out(edge));
     }
 }
 
@@ -129,7 +150,7 @@ fn start(
     let applied = commit(&mut ready).and_then(|in_force| {
         // Sockets are closed right after the commit. Otherwise the next packet that passes could open a closed connection again.
         let closed_sockets = sockets::close(&request.plan.nodes)?;
-        let nodes = parts_of(&ready, &id)?;
+        let nodes = parts_of(&ready, &request.plan, &id)?;
         Ok(Cut { id, deadline, in_force, clock_error_us: None, nodes, closed_sockets })
     });
     applied.map_or_else(Outcome::Broken, Outcome::InForce)
@@ -169,10 +190,14 @@ fn stage(
 }
 
 /// Reads each node's part of a cut from its kernel.
-fn parts_of(ready: &[Box<dyn PreparedNode + '_>], id: &CutId) -> Result<Vec<CutStatus>, CutError> {
+fn parts_of(
+    ready: &[Box<dyn PreparedNode + '_>],
+    plan: &Plan,
+    id: &CutId,
+) -> Result<Vec<CutStatus>, CutError> {
     let mut nodes = Vec::new();
-    for prepared in ready {
-        nodes.extend(prepared.status()?.into_iter().filter(|part| part.id == *id));
+    for (prepared, node) in ready.iter().zip(&plan.nodes) {
+        nodes.extend(hidden::new_part(id, &node.target, prepared.status()?));
     }
     Ok(nodes)
 }
@@ -190,7 +215,7 @@ pub fn plan_enforcement(node: &NodePlan, choice: BackendChoice) -> Result<Vec<Pl
     check_privilege()?;
     sockets::check(node)?;
     tell_of_own_peers(node);
-    with_enforcer(choice, std::slice::from_ref(node), |enforcer| {
+    with_enforcer(choice, std::slice::from_ref(node), |enforcer, _| {
         let planned = within(&node.target, || {
             let present = enforcer.interfaces()?;
             let hooks_for = |rule| {

@@ -2,6 +2,7 @@
 
 mod apply;
 mod exception;
+mod hidden;
 mod names;
 mod own_address;
 mod protect;

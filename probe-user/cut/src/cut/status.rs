@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Once};
 
-use super::{revert::busy, with_names_checked};
+use super::{hidden::with_hidden_rules, revert::busy, with_names_checked};
 use crate::backend::{CutError, ENFORCERS, HostId, check_privilege, history, missing_for_ebpf};
 use netsplit_model::{
     agent::OtherHosts,
@@ -20,7 +20,7 @@ pub fn status() -> Result<Vec<CutStatus>, CutError> {
     for enforcer in ENFORCERS {
         cuts.extend(enforcer.status()?);
     }
-    Ok(with_names_checked(cuts))
+    Ok(with_hidden_rules(with_names_checked(cuts)))
 }
 
 /// Returns whom the rules of these cuts have hit.
@@ -60,13 +60,14 @@ pub fn other_hosts() -> Result<OtherHosts, CutError> {
     for enforcer in ENFORCERS {
         others.extend(enforcer.unlisted_hosts()?);
     }
-    Ok(named(others))
+    let has_unreadable_cuts = ENFORCERS.iter().any(|enforcer| enforcer.has_unreadable_cuts());
+    Ok(OtherHosts { has_unreadable_cuts, ..named(others) })
 }
 
 /// Names this host and the others, so that the answers of several hosts can be compared.
 pub(super) fn named(others: BTreeSet<HostId>) -> OtherHosts {
     let others = others.into_iter().map(HostId::unique_name).collect();
-    OtherHosts { own: HostId::own().unique_name(), others }
+    OtherHosts { own: HostId::own().unique_name(), others, has_unreadable_cuts: false }
 }
 
 /// Reads each node's part of one cut from the kernel. Returns nothing if the cut has ended.

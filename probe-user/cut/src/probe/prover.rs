@@ -1,20 +1,22 @@
 //! Probes the edges of a cut while it is in force, and reports the results as events.
 
 use std::{
+    collections::HashMap,
+    net::SocketAddr,
     sync::{
         Arc,
-        mpsc::{self, Receiver, RecvTimeoutError, Sender},
+        mpsc::{self, Receiver, RecvTimeoutError, Sender, TryRecvError},
     },
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
-use super::round::{ProbeHosts, probe_edges};
+use super::round::{ProbeHosts, probe_edges_while};
 use netsplit_model::{
     clock::wait_until,
-    cut::CutId,
+    cut::{CutId, DoubtKind},
     events::{EdgeProbe, Event, EventSink, Source},
-    proof::{PlannedEdge, RuleHits},
+    proof::{PlannedEdge, RuleHits, RuleId},
 };
 
 /// How long probes wait until the cluster's own packets have hit every rule. A run counts its seconds from the first
@@ -27,8 +29,14 @@ const GLANCE: Duration = Duration::from_millis(50);
 /// How often every edge is probed again.
 const PERIOD: Duration = Duration::from_secs(30);
 
+/// How long a round may go on when the cut is to end. That is enough for some hundred edges.
+const GRACE: Duration = Duration::from_secs(4);
+
+/// The last probe on each edge, by its rule, peer and address.
+type Reported = HashMap<(RuleId, String, SocketAddr), EdgeProbe>;
+
 /// A thread that probes the edges of a cut until this is dropped: once as soon as its rules were hit, and then every
-/// half minute while the cut is in force. Dropping it waits for the end of a running round, so that the round still meets the cut.
+/// half minute while the cut is in force. Dropping it gives a running round some seconds to end, so that it still meets the cut.
 #[derive(Debug)]
 pub struct Prover {
     stop: Option<Sender<()>>,
@@ -40,11 +48,19 @@ impl Prover {
         let (stop, stopped) = mpsc::channel::<()>();
         let thread = thread::spawn(move || {
             wait_for_others(&*hosts, &cut, &edges, &stopped);
-            let mut reported: Vec<EdgeProbe> = Vec::new();
+            let mut reported = Reported::new();
             loop {
                 // After its lease, a cut has no rule that can be hit.
                 if !hosts.count(&cut, Vec::new()).hits.is_empty() {
-                    let round = probe_edges(&*hosts, &cut, &edges);
+                    let round = one_round(&*hosts, &cut, &edges, &stopped);
+                    let planned = edges.iter().filter(|edge| edge.probe.is_ok()).count();
+                    if reported.is_empty() && round.len() < planned {
+                        let what = format!(
+                            "netsplit could send only {} of {planned} probes before the cut ended; let it last longer",
+                            round.len()
+                        );
+                        sink.send(DoubtKind::UnprobedPairs.saying(what).into_event(&cut));
+                    }
                     for probe in &round {
                         tell(&sink, &mut reported, probe);
                     }
@@ -76,6 +92,22 @@ impl Drop for Prover {
     }
 }
 
+/// Probes each edge, unless the cut is to end and its grace is over.
+fn one_round(
+    hosts: &dyn ProbeHosts,
+    cut: &CutId,
+    edges: &[PlannedEdge],
+    stopped: &Receiver<()>,
+) -> Vec<EdgeProbe> {
+    let mut stopped_at = None;
+    probe_edges_while(hosts, cut, edges, || {
+        if stopped.try_recv() == Err(TryRecvError::Empty) {
+            return true;
+        }
+        stopped_at.get_or_insert_with(Instant::now).elapsed() < GRACE
+    })
+}
+
 fn wait_for_others(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[PlannedEdge], stopped: &Receiver<()>) {
     let deadline = Instant::now() + COURTESY;
     let hit = |edge: &PlannedEdge, hits: &[RuleHits]| {
@@ -92,12 +124,7 @@ fn wait_for_others(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[PlannedEdge], s
 }
 
 /// Sends a probe's result as an event, with the previous result.
-fn tell(sink: &EventSink, reported: &mut Vec<EdgeProbe>, probe: &EdgeProbe) {
-    let place = |one: &EdgeProbe| (one.node.clone(), one.rule, one.peer.clone(), one.to);
-    let known = reported.iter_mut().find(|one| place(one) == place(probe));
-    sink.send(Event::now(Some(&probe.node), Source::Prober, known.as_deref().cloned(), probe.clone()));
-    match known {
-        Some(known) => known.clone_from(probe),
-        None => reported.push(probe.clone()),
-    }
+fn tell(sink: &EventSink, reported: &mut Reported, probe: &EdgeProbe) {
+    let before = reported.insert((probe.rule_id(), probe.peer.clone(), probe.to), probe.clone());
+    sink.send(Event::now(Some(&probe.node), Source::Prober, before, probe.clone()));
 }

@@ -20,12 +20,12 @@ use netsplit_model::{
     proof::{PlannedEdge, PlannedProbe, RuleHits, RuleId},
 };
 
-/// How many probes run at the same time.
-const AT_ONCE: usize = 32;
+/// How many probes run at the same time. Each takes a thread and a socket, and two entries in the kernel's table of neighbours, which
+/// has room for 1,024 by default.
+const AT_ONCE: usize = 64;
 
-/// The most probes in a round. If a plan has more edges, only the first ones are probed, so that a round takes some
-/// seconds.
-const MOST: usize = 256;
+/// The most tries of one probe that a rule is taken to hit. The tries end when one meets the fault.
+const MOST_HIT_TRIES: u32 = 8;
 
 /// The hosts of a cut: probes start on the peers, and the counters are on the nodes.
 pub trait ProbeHosts: Send + Sync {
@@ -80,8 +80,27 @@ pub fn lacks_link(server: &Target) -> bool {
 
 /// Probes each edge that can be probed, and returns the results.
 pub fn probe_edges(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[PlannedEdge]) -> Vec<EdgeProbe> {
-    let probed: Vec<_> = edges.iter().filter_map(ProbedEdge::of).take(MOST).collect();
-    probed.chunks(AT_ONCE).flat_map(|batch| at_once(hosts, cut, batch)).collect()
+    probe_edges_while(hosts, cut, edges, || true)
+}
+
+/// Does the same, but ends early when `goes_on` returns `false`.
+pub(super) fn probe_edges_while(
+    hosts: &dyn ProbeHosts,
+    cut: &CutId,
+    edges: &[PlannedEdge],
+    mut goes_on: impl FnMut() -> bool,
+) -> Vec<EdgeProbe> {
+    // The probes of a batch share the counters. So one that a firewall stops must not count against those between the nodes.
+    let (filtered, sure): (Vec<_>, Vec<_>) =
+        edges.iter().filter_map(ProbedEdge::of).partition(|probed| probed.edge.may_be_filtered);
+    let mut results = Vec::new();
+    for batch in sure.chunks(AT_ONCE).chain(filtered.chunks(AT_ONCE)) {
+        if !goes_on() {
+            break;
+        }
+        results.extend(at_once(hosts, cut, batch));
+    }
+    results
 }
 
 /// An edge that can be probed.
@@ -125,7 +144,7 @@ fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[ProbedEdge<'_>]) -> Vec
             met,
             hits,
             probes: probes_to_hit(&probe.by, edges, &outcomes),
-            own_hits: probe.own_hits * u64::from(probe.tries),
+            own_hits: probe.own_hits * u64::from(probe.tries.min(MOST_HIT_TRIES)),
         });
     }
     results
@@ -189,4 +208,56 @@ fn by_rule(hits: Vec<RuleHits>) -> HashMap<RuleId, u64> {
         *sums.entry(one.rule).or_default() += one.packets;
         sums
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use super::*;
+    use netsplit_model::{lock, policy::Action, proof::ProbeKind};
+
+    /// Hosts on which the one rule drops each probe. It keeps the size of each batch.
+    #[derive(Default)]
+    struct Dropping(Mutex<Vec<usize>>);
+
+    fn rule() -> RuleId {
+        RuleId { node: "pg1".to_owned(), rule: 0 }
+    }
+
+    impl ProbeHosts for Dropping {
+        fn count(&self, _: &CutId, _: Vec<Target>) -> Counted {
+            let packets = lock(&self.0).iter().sum::<usize>() as u64;
+            Counted { hits: vec![RuleHits { rule: rule(), packets }], without_link: Vec::new() }
+        }
+
+        fn probe(&self, probes: Vec<PlannedProbe>) -> Vec<ProbeMet> {
+            lock(&self.0).push(probes.len());
+            vec![ProbeMet::Silence; probes.len()]
+        }
+
+        fn note(&self, _: &CutId, _: Vec<EdgeProbe>) {}
+    }
+
+    #[test]
+    fn each_of_many_edges_is_probed_in_batches_of_a_limited_size() {
+        let probe = PlannedProbe {
+            from: Target::Local,
+            to: ([10, 0, 0, 1], 5432).into(),
+            server: None,
+            from_port: None,
+            kind: ProbeKind::Connect,
+            expect: ProbeMet::Silence,
+            by: rule(),
+            tries: 1,
+            own_hits: 1,
+        };
+        let edge = |peer: u32| PlannedEdge::new(rule(), Action::Drop, peer.to_string(), Ok(probe.clone()));
+        let edges: Vec<_> = (0..1000).map(edge).collect();
+        let hosts = Dropping::default();
+        let probes = probe_edges(&hosts, &CutId::random(), &edges);
+        assert!(probes.iter().map(|probe| &probe.peer).eq(edges.iter().map(|edge| &edge.peer)));
+        assert!(probes.iter().all(|probe| probe.hits == probe.probes));
+        assert_eq!(lock(&hosts.0).iter().max(), Some(&AT_ONCE));
+    }
 }

@@ -27,15 +27,19 @@ use netsplit_model::{
 /// probe is one packet.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(600);
 
+/// After this time, a probe is not tried again.
+const LONGEST_TRYING: Duration = Duration::from_secs(30);
+
 /// How often the state of a closing connection is checked.
 const GLANCE: Duration = Duration::from_millis(10);
 
 /// Sends a probe in the calling thread's network namespace. If the cut hits packets at random, repeats it until the
 /// result is the expected one.
 pub(super) fn probe(planned: &PlannedProbe) -> ProbeMet {
+    let began = Instant::now();
     let mut met = once(planned);
     for _ in 1..planned.tries {
-        if met == planned.expect {
+        if met == planned.expect || began.elapsed() > LONGEST_TRYING {
             break;
         }
         met = once(planned);

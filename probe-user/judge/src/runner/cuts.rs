@@ -10,8 +10,9 @@ use netsplit_model::{
     at_once,
     causes::in_a_line,
     clock::BootInstant,
-    cut::{self, Cut, CutId, CutStatus, TcFlavour},
-    events::{Applied, CutLinks, Event, Reverted, Source, Trouble},
+    cut::{self, Cut, CutId, CutStatus, DoubtKind, TcFlavour, hiding_all},
+    document::in_a_row,
+    events::{Applied, CutLinks, Event, Reverted, Source},
     explain::{close_paths, links, parties_of},
     policy::{AddressSurvey, Lookup, NodePlan, Plan},
     proof::{PlannedEdge, planned_edges},
@@ -38,6 +39,8 @@ struct AppliedCut {
     /// The length of the record before the cut.
     place: usize,
     survey: AddressSurvey,
+    /// The names of the cuts that decided all its packets when it began.
+    hidden_by: Vec<String>,
 }
 
 impl<'run> Cuts<'run> {
@@ -56,6 +59,12 @@ impl<'run> Cuts<'run> {
         let mut edges = planned_edges(&named, Some(inventory), &self.in_force());
         // A pod that is not there can neither send nor get a probe.
         edges.retain(|edge| !addresses.missing().contains(&edge.peer.as_str()));
+        let doubts = located.doubts();
+        // The record has the doubts as events. The kernel's copy of the edges is for `netsplit status`.
+        let mut stored_edges = edges.clone();
+        for doubt in &doubts {
+            doubt.note_in(&mut stored_edges);
+        }
         let protect = cutting.protected(inventory);
         let request = cut::CutRequest {
             id: None,
@@ -65,7 +74,7 @@ impl<'run> Cuts<'run> {
             flavour: TcFlavour::default(),
             cut_own_session: false,
             protect,
-            edges: edges.clone(),
+            edges: stored_edges,
         };
         let parties =
             parties_of(&inventory.hosts(&self.cluster.connect.sites()), inventory, plan, &located.roles);
@@ -74,6 +83,8 @@ impl<'run> Cuts<'run> {
         let place = self.recorder.read(<[Event]>::len);
         let id: CutId = self.agent.call(Request::Prepare(Box::new(request)), TO_THE_END)?;
         let cut: Cut = self.agent.call(Request::Commit(id), TO_THE_END)?;
+        let hidden_by = hiding_all(cut.nodes.iter().flat_map(|node| &node.rules));
+        let hidden_by = hidden_by.iter().map(|id| self.name_of(id)).collect();
         // Keep the cut before anything else can fail.
         self.held.push(AppliedCut {
             name: name.to_owned(),
@@ -82,6 +93,7 @@ impl<'run> Cuts<'run> {
             nodes: plan.nodes.clone(),
             place,
             survey: located.survey.clone(),
+            hidden_by,
         });
         self.record_applied(&cut, plan, &edges);
         let mut written = WrittenCut { cut: cut.id.to_string(), rules: located.written.clone() };
@@ -97,8 +109,8 @@ impl<'run> Cuts<'run> {
                 CutLinks { cut: cut.id.to_string(), links, paths: Some(paths) },
             ));
         }
-        for doubt in located.doubts() {
-            self.recorder.sink().send(Event::now(None, Source::Cut, None, Trouble(doubt)));
+        for doubt in doubts {
+            self.recorder.sink().send(doubt.into_event(&cut.id));
         }
         self.agent.call(Request::Follow { cut: cut.id, edges }, TO_THE_END)
     }
@@ -135,6 +147,7 @@ impl<'run> Cuts<'run> {
             };
             self.record_lease(&held, &ended);
             self.record_new_addresses(&held);
+            self.record_if_hidden(&held, &ended);
             let nodes = self.ended_by_others(&held, &ended);
             if !nodes.is_empty() {
                 let said = format!("it was no longer in force on {}", nodes.join(", "));
@@ -143,6 +156,23 @@ impl<'run> Cuts<'run> {
             }
         }
         failed
+    }
+
+    /// Returns the name that a step gave a cut, or else its id.
+    fn name_of(&self, id: &CutId) -> String {
+        let held = self.held.iter().find(|held| held.id == *id);
+        held.map_or_else(|| id.to_string(), |held| format!("`{}`", held.name))
+    }
+
+    /// Records why a hidden cut has hit nothing. A scenario can hide a cut on purpose, so that it takes over from another one without a gap.
+    fn record_if_hidden(&self, held: &AppliedCut, ended: &[CutStatus]) {
+        let has_hit = ended.iter().flat_map(|part| &part.rules).any(|rule| rule.packets > 0);
+        if held.hidden_by.is_empty() || ended.is_empty() || has_hit {
+            return;
+        }
+        let earlier = in_a_row(&held.hidden_by, "and");
+        let what = format!("`{}` was hidden, because {earlier} decided all its packets first", held.name);
+        self.recorder.sink().send(DoubtKind::Hidden.saying(what).into_event(&held.id));
     }
 
     /// Records a lapse if a peer has got an address that the cut missed.

@@ -9,6 +9,7 @@ use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Misplaced, PodAddresses, Target},
+    cut::{CutDoubt, DoubtKind},
     events::Event,
     policy::{
         AddressSurvey, Found, Lookup, Plan, Policy, ResolveError, Roles, Targets, resolve, resolve_asking,
@@ -78,25 +79,25 @@ impl Located {
 
     /// Returns what a reader has to know of the cut: ways to the nodes that are unknown or stay open, those that `app` loses with its node, and
     /// likely typos.
-    pub(super) fn doubts(&self) -> Vec<String> {
+    pub(super) fn doubts(&self) -> Vec<CutDoubt> {
         let cluster = &self.inventory;
         let of_app = self.roles.ways_cut(&self.plan, cluster).into_iter().filter(|(node, _)| {
             cluster.why_no_client().is_none()
                 && cluster.node(node).is_some_and(|it| it.transport == *cluster.written_from())
         });
         let of_app = of_app.map(|(node, way)| {
-            format!(
+            DoubtKind::ClientsLoseWay.saying(format!(
                 "netsplit's clients run on {node}, so they also lose {way} until the cut ends; `from` in [client] names a host outside the cluster"
-            )
+            ))
         });
         let claimed = cluster.claimable_address().and_then(|address| self.plan.lets_claim(address));
         self.roles
             .unknown_ways()
             .into_iter()
             .chain(of_app)
-            .chain(self.survey.warnings.clone())
-            .chain(claimed)
-            .chain(self.typos.clone())
+            .chain(self.survey.doubts.clone())
+            .chain(claimed.map(|what| DoubtKind::ClaimableAddress.saying(what)))
+            .chain(self.typos.iter().map(|what| DoubtKind::LikelyTypo.saying(what)))
             .collect()
     }
 

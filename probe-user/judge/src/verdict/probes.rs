@@ -9,7 +9,7 @@ use super::{
 use netsplit_model::{
     clock::BootInstant,
     cut::Backend,
-    events::{Applied, EdgeProbe, Event, ProbeMet, Reverted, Unenforced},
+    events::{Applied, DoubtedCut, EdgeProbe, Event, ProbeMet, Reverted, Unenforced},
     policy::Protocol,
     proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, edges, edges_enforced},
 };
@@ -22,6 +22,7 @@ const UNRECORDED: Duration = Duration::from_secs(1);
 const IN_FLIGHT: Duration = Duration::from_secs(1);
 
 /// A planned edge, with the id of its cut.
+#[derive(Clone, Copy)]
 pub(super) struct CutEdge<'r> {
     pub(super) cut: &'r str,
     pub(super) edge: &'r PlannedEdge,
@@ -34,6 +35,7 @@ pub(super) fn prove(lines: &mut [RuleLine], planned: &[CutEdge<'_>], ordered: &[
         .iter()
         .filter_map(|event| Some((event.node.as_ref()?, event.after::<Unenforced>()?)))
         .collect();
+    let doubted: Vec<_> = ordered.iter().filter_map(|event| event.after::<DoubtedCut>()).collect();
     for line in lines {
         let probes: Vec<_> =
             all_probes.iter().filter(|probe| probe.cut == line.result.cut).cloned().collect();
@@ -45,6 +47,11 @@ pub(super) fn prove(lines: &mut [RuleLine], planned: &[CutEdge<'_>], ordered: &[
                 for edge in &mut line.result.edges {
                     interface.withdraw_proof(edge);
                 }
+            }
+        }
+        for DoubtedCut { doubt, .. } in doubted.iter().filter(|doubted| doubted.cut == line.result.cut) {
+            for edge in &mut line.result.edges {
+                doubt.withdraw_proof(edge);
             }
         }
     }
@@ -59,24 +66,31 @@ fn hits_of_probes(
     zero: Zero,
 ) -> u64 {
     let rule = &line.result;
-    let hitting = probes.iter().filter(|probe| may_have_hit(line, probe, planned));
+    let stopped = stopped_by(line, planned);
+    let hitting = probes.iter().filter(|probe| may_have_hit(line, probe, &stopped));
     let upper_bound = rule.of_probes + hitting.map(|probe| probe.own_hits).sum::<u64>();
     // The upper bound can exceed the few packets of a reset connection. So a hit that no probe can have caused stays a real one.
     let has_real_hit = rule.of_probes == 0 && is_first_hit_real(rule, ordered, zero);
     upper_bound.min(rule.packets.saturating_sub(u64::from(has_real_hit)))
 }
 
-/// Returns whether this line's rule was to stop the probe.
-fn may_have_hit(line: &RuleLine, probe: &EdgeProbe, planned: &[CutEdge<'_>]) -> bool {
+/// Returns the edges whose probes this line's rule was to stop.
+fn stopped_by<'p>(line: &RuleLine, planned: &[CutEdge<'p>]) -> Vec<CutEdge<'p>> {
     let rule = line.rule_id();
-    let mut plans = probed_edges(probe, planned).filter_map(|edge| edge.probe.as_ref().ok());
-    plans.any(|plan| plan.to == probe.to && plan.by == rule && can_hit(&line.origin, plan.kind))
+    let is_stopped = |planned: &&CutEdge<'p>| planned.edge.probe.as_ref().is_ok_and(|plan| plan.by == rule);
+    planned.iter().filter(is_stopped).copied().collect()
+}
+
+/// Returns whether a probe was made on one of these edges, and the line's part of the rule can hit it.
+fn may_have_hit(line: &RuleLine, probe: &EdgeProbe, stopped: &[CutEdge<'_>]) -> bool {
+    let mut plans = probed_edges(probe, stopped).filter_map(|edge| edge.probe.as_ref().ok());
+    plans.any(|plan| plan.to == probe.to && can_hit(&line.origin, plan.kind))
 }
 
 /// Returns the edges that have the probe's cut, rule and peer.
 fn probed_edges<'p>(probe: &EdgeProbe, planned: &[CutEdge<'p>]) -> impl Iterator<Item = &'p PlannedEdge> {
     let of_cut = planned.iter().filter(|planned| planned.cut == probe.cut).map(|planned| planned.edge);
-    of_cut.filter(|edge| edge.rule_id() == probe.rule_id() && edge.peer == probe.peer)
+    of_cut.filter(|edge| edge.rule == probe.rule && edge.node == probe.node && edge.peer == probe.peer)
 }
 
 /// Returns whether the protocol of a rule's part fits this kind of probe.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{recorded::RecordedRun, rules::RuleLine};
 use netsplit_model::{
-    events::{Applied, EdgeProbe, Event, Source, Trouble},
+    events::{Applied, DoubtedCut, EdgeProbe, Event, Source, Trouble},
     traffic::{CutUsage, EntryUse, RuleTraffic, SentProbe, WrittenCut, WrittenEntry, WrittenRule},
 };
 use netsplit_record::{CutByHand, EntryName, RuleName, Warning};
@@ -56,11 +56,18 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
         }
         warnings.extend(of_cut);
     }
-    // The runner and the agents record their doubts about a cut as troubles of that source.
+    // The runner and the agents record their notes about a cut as troubles of that source.
     let of_cuts = run.ordered.iter().filter(|event| event.source == Source::Cut);
     let doubts: BTreeSet<_> =
         of_cuts.filter_map(|event| event.after::<Trouble>()).map(|doubt| &doubt.0).collect();
     warnings.extend(doubts.into_iter().map(|what| Warning::InexactCut { what: what.clone() }));
+    let graver: BTreeSet<_> = run
+        .ordered
+        .iter()
+        .filter_map(|event| event.after::<DoubtedCut>())
+        .map(|doubted| &doubted.doubt)
+        .collect();
+    warnings.extend(graver.into_iter().map(|doubt| Warning::UnprovenCut { doubt: doubt.clone() }));
     if run.recording.is_none() {
         let others: BTreeSet<_> = CutByHand::all(&run.ordered).into_iter().map(|other| other.id).collect();
         warnings.extend(others.into_iter().map(|cut| Warning::OtherCut { cut }));

@@ -5,7 +5,7 @@ mod words;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::{consequence::Consequence, policy::PortRange, traffic::EntryKey};
+use netsplit_model::{consequence::Consequence, cut::CutDoubt, policy::PortRange, traffic::EntryKey};
 
 /// A reason for which a run may have tested less, or something else, than its scenario says. Or harm that no figure shows.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -44,7 +44,12 @@ pub enum Warning {
         /// The id of that cut.
         cut: String,
     },
-    /// A cut leaves a way open that its policy seems to close, or it also hits netsplit's own clients.
+    /// Packets may have had a way around a cut, or netsplit could not probe each of its pairs of hosts. The run does not pass.
+    UnprovenCut {
+        /// The reason.
+        doubt: CutDoubt,
+    },
+    /// A cut may do something else than its policy seems to say, such as hit netsplit's own clients.
     InexactCut {
         /// The way, and what to write instead.
         what: String,
@@ -79,6 +84,7 @@ impl Warning {
             Self::UnusedEntries { entries, .. } if has_a_typo(entries) => Consequence::Invalid,
             Self::UncountedEntries { entries, .. } if has_a_typo(entries) => Consequence::Unknown,
             Self::OtherCut { .. } => Consequence::Unknown,
+            Self::UnprovenCut { doubt } => doubt.kind.consequence(),
             // The cut has closed these ports and peers as written, and the cluster did not use them.
             Self::UnusedEntries { .. }
             | Self::UncountedEntries { .. }

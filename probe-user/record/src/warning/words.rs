@@ -25,6 +25,7 @@ impl Warning {
                 entries_in_words(entries)
             ),
             Self::OtherCut { cut } => format!("another command had the cut {cut} in force during the run"),
+            Self::UnprovenCut { doubt } => format!("the cut is not proven: {doubt}"),
             Self::InexactCut { what } => format!("the cut may differ from what you mean: {what}"),
             Self::FailedReads { client, failed, all } => format!(
                 "the reads of {client} failed again and again: {failed} of {all}. `read_outage` counts only the time without any answer"
@@ -50,7 +51,7 @@ impl Warning {
             Self::UnusedEntries { .. } => "check them for a typo, or remove them",
             Self::UncountedEntries { .. } => "give each such entry a rule of its own",
             Self::OtherCut { .. } => "repeat the run without it",
-            Self::InexactCut { .. } => "`netsplit explain` shows the cut",
+            Self::UnprovenCut { .. } | Self::InexactCut { .. } => "`netsplit explain` shows the cut",
             Self::FailedReads { .. } => {
                 "look for a standby or a pooler that gets reads, but cannot answer them"
             }

@@ -103,6 +103,7 @@ fn cut(packets: u64, at: f64) -> CutStatus {
             bytes: packets * 74,
             first: hit.map(|_| boot(0.2)),
             last: hit,
+            hidden_by: Vec::new(),
         }],
         edges: Vec::new(),
     }

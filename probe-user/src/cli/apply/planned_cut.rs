@@ -1,19 +1,26 @@
 //! What `netsplit apply` does before it cuts: it makes the plan, connects to the hosts, and builds the request.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
+
+use ipnet::IpNet;
 
 use super::Args;
 use crate::{
-    agents::{Asker, agent_on, check_whereabouts, look_up_in_passing, refused},
-    cli::{output::say, planned::in_force},
+    agents::{Asker, agent_on, check_whereabouts, look_up_in_passing, refused, why_nft},
+    cli::{
+        hidden::{addresses_of, is_machine_of, places_of},
+        output::say,
+        planned::in_force,
+    },
 };
 use netsplit_judge::runner::typos_of;
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
+    clock::BootInstant,
     cluster::{Inventory, Target},
-    cut::{BackendChoice, CutRehearsal, CutRequest, CutStatus},
-    policy::{AddressSurvey, Lookup, Plan, Policy, Roles, too_large},
-    proof::planned_edges,
+    cut::{BackendChoice, Cut, CutRehearsal, CutRequest, CutStatus, mark_hidden},
+    policy::{AddressSurvey, Direction, Lookup, NodePlan, Plan, Policy, Roles, too_large},
+    proof::{PlannedEdge, edges_to_prove, planned_edges},
     traffic::WrittenRule,
 };
 
@@ -25,6 +32,33 @@ pub(super) struct PlannedCut<'a> {
     pub(super) cluster: Option<Inventory>,
     pub(super) plan: Plan,
     roles: Roles,
+}
+
+/// The cuts that were in force before the new one.
+#[derive(Default)]
+pub(super) struct EarlierCuts {
+    cuts: Vec<CutStatus>,
+    /// The addresses of their targets, and of those of the new cut.
+    addresses: BTreeMap<Target, Vec<IpNet>>,
+}
+
+impl EarlierCuts {
+    /// Returns the rules that a packet meets before those of a new cut on these targets. There, an arrival meets eBPF before nft, and a
+    /// departure meets nft before eBPF.
+    fn met_before(&self, targets: &[&Target], by_nft: bool) -> Vec<NodePlan> {
+        let mut all = in_force(&self.cuts);
+        for (node, cut) in all.iter_mut().zip(&self.cuts) {
+            if cut.is_by_nft() == by_nft || !targets.contains(&&cut.target) {
+                continue;
+            }
+            let first = if by_nft { Direction::In } else { Direction::Out };
+            node.rules.retain(|rule| [first, Direction::Both].contains(&rule.direction));
+            for rule in &mut node.rules {
+                rule.direction = first;
+            }
+        }
+        all
+    }
 }
 
 impl<'a> PlannedCut<'a> {
@@ -46,6 +80,11 @@ impl<'a> PlannedCut<'a> {
     pub(super) fn connect(&self) -> miette::Result<Box<dyn Agent>> {
         let mut machines = self.cluster.as_ref().map_or_default(Inventory::machines);
         let mut targets = self.targets();
+        let edges = if self.args.prove { self.edges(&[]) } else { Vec::new() };
+        for probe in edges.iter().filter_map(|edge| edge.probe.as_ref().ok()) {
+            targets.push(&probe.from);
+            targets.extend(&probe.server);
+        }
         if !self.args.prove {
             machines.retain(|machine| self.plan.nodes.iter().any(|planned| planned.node == machine.name));
         } else if let Some(cluster) = &self.cluster {
@@ -103,16 +142,82 @@ impl<'a> PlannedCut<'a> {
         }
     }
 
-    pub(super) fn request(&self, agent: &dyn Agent, lease: Duration) -> miette::Result<CutRequest> {
+    /// Reads the cuts in force on the machines of the cluster and on the plan's targets. The new cut can close the way to them.
+    pub(super) fn earlier_cuts(&self, agent: &dyn Agent) -> EarlierCuts {
+        let (cluster, targets) = (self.cluster.as_ref(), self.targets());
+        if !self.args.prove && cluster.is_none() {
+            return EarlierCuts::default();
+        }
+        // If an error here matters, apply itself reports it later.
+        let mut cuts: Vec<CutStatus> = agent.call(Request::Status, TO_THE_END).unwrap_or_default();
+        cuts.retain(|cut| {
+            let is_near = targets.contains(&&cut.target)
+                || cluster.is_some_and(|cluster| is_machine_of(cluster, &cut.target));
+            is_near && !cut.expired
+        });
+        let mut addresses = BTreeMap::new();
+        if cluster.is_some() && !cuts.is_empty() {
+            for target in cuts.iter().map(|cut| &cut.target).chain(targets) {
+                addresses.entry(target.clone()).or_insert_with(|| addresses_of(agent, target));
+            }
+        }
+        EarlierCuts { cuts, addresses }
+    }
+
+    /// Marks the rules of the new cut that earlier cuts on their senders hide.
+    pub(super) fn mark_hidden(&self, cut: &mut Cut, earlier: EarlierCuts) {
+        let EarlierCuts { mut cuts, addresses } = earlier;
+        cuts.retain(|cut| cut.deadline > BootInstant::now());
+        cuts.extend(cut.nodes.iter().cloned());
+        let known = |target: &Target| addresses.get(target).cloned().unwrap_or_default();
+        let mut places = places_of(cuts, self.cluster.as_ref(), known);
+        mark_hidden(&mut places);
+        for marked in places.into_iter().flat_map(|place| place.cuts).filter(|part| part.id == cut.id) {
+            if let Some(part) = cut.nodes.iter_mut().find(|part| part.node == marked.node) {
+                *part = marked;
+            }
+        }
+    }
+
+    /// Returns the edges of the plan. A machine is one peer, whatever addresses lead to it.
+    fn edges(&self, earlier: &[NodePlan]) -> Vec<PlannedEdge> {
+        let cluster = self.cluster.as_ref();
+        let mut plan = self.roles.without_further_addresses(&self.plan, cluster);
+        if !self.args.prove {
+            return planned_edges(&plan, cluster, &[]);
+        }
+        let ways = cluster.map_or_default(|cluster| self.roles.ways_cut(&self.plan, cluster));
+        let to_nodes: Vec<_> =
+            ways.iter().flat_map(|(_, way)| &way.addresses).map(|it| IpNet::from(*it)).collect();
+        for rule in plan.nodes.iter_mut().flat_map(|node| &mut node.rules) {
+            if rule.peers.iter().any(|peer| !to_nodes.contains(peer)) {
+                rule.peers.retain(|peer| !to_nodes.contains(peer));
+            }
+        }
+        edges_to_prove(&plan, cluster, earlier)
+    }
+
+    pub(super) fn request(
+        &self,
+        agent: &dyn Agent,
+        lease: Duration,
+        earlier: &EarlierCuts,
+        survey: &AddressSurvey,
+    ) -> miette::Result<CutRequest> {
         let (args, cluster) = (self.args, self.cluster.as_ref());
-        // Only probes need the earlier cuts. If an error here matters, apply itself reports it later.
-        let earlier: Vec<CutStatus> =
-            if args.prove { agent.call(Request::Status, TO_THE_END).unwrap_or_default() } else { Vec::new() };
-        let probed = self.roles.without_further_addresses(&self.plan, cluster);
+        let mut met_first = Vec::new();
+        if args.prove && !earlier.cuts.is_empty() {
+            let by_nft = args.backend == BackendChoice::Nft || why_nft(agent, args.backend)?.is_some();
+            met_first = earlier.met_before(&self.targets(), by_nft);
+        }
+        let mut edges = self.edges(&met_first);
+        for doubt in self.roles.unknown_ways().iter().chain(&survey.doubts) {
+            doubt.note_in(&mut edges);
+        }
         Ok(CutRequest {
             id: None,
             plan: self.plan.clone(),
-            edges: planned_edges(&probed, cluster, &in_force(&earlier)),
+            edges,
             lease,
             choice: args.backend,
             flavour: args.tc,

@@ -153,6 +153,7 @@ fn commit(world: &mut World, id: CutId, request: &CutRequest) -> Cut {
         bytes: 0,
         first: None,
         last: None,
+        hidden_by: Vec::new(),
     };
     let status = |plan: &NodePlan| CutStatus {
         id: id.clone(),

@@ -8,7 +8,7 @@ use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     cluster::{Inventory, LabFacts, Node, Timings},
     cut::CutId,
-    events::{Event, Trouble},
+    events::{DoubtedCut, Event},
 };
 
 use crate::{
@@ -38,7 +38,7 @@ fn doubts(pair: &Pair, rule: &str, lab: Option<Inventory>, meanwhile: impl FnOnc
     agent.ask(Request::Revert(cut), TO_THE_END).unwrap();
     drop(agent);
     let events = recorder.finish().unwrap();
-    events.iter().filter_map(Event::after::<Trouble>).map(|doubt| doubt.0.clone()).collect()
+    events.iter().filter_map(Event::after::<DoubtedCut>).map(|doubted| doubted.doubt.what.clone()).collect()
 }
 
 #[test]

@@ -172,6 +172,7 @@ fn a_broken_datapath_does_not_block_an_apply() {
         let id = apply(&whole);
         let status = netsplit(&["status"]);
         assert!(status.out.contains(&id) && status.err.contains("cannot be read"), "{status:?}");
+        assert_eq!(status.code, Some(3), "{status:?}");
         revert(&id);
         assert_eq!(whole.traces(), Vec::<String>::new());
         // netsplit cannot know whether the damaged datapath contains this cut, so it does not deny that.

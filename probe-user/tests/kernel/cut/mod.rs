@@ -15,6 +15,7 @@ mod examples;
 mod firewalls;
 pub(crate) mod foreign;
 mod gray;
+mod hidden;
 mod hurried;
 mod in_force;
 mod interfaces;

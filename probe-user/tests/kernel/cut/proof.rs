@@ -14,8 +14,8 @@ use netsplit_model::{
 use serde_json::Value;
 
 use crate::{
-    command::{inventory, revert, status_json, status_table},
-    cut::traffic::Met,
+    command::{Files, inventory, revert, status_json, status_table},
+    cut::{firewalls::load, traffic::Met},
     harness::{Pair, at_once, cut, port, request_by, rule, run},
 };
 
@@ -191,7 +191,7 @@ fn apply_and_status_tell_what_was_proven() {
         (output.out.trim().to_owned(), output.err)
     };
     // Without an inventory there is no peer to probe from, and no traffic to be hit.
-    let (id, _) = apply("--action drop --prove", 0);
+    let (id, _) = apply("--action drop --prove", 3);
     assert_eq!(first_verdict(&id), "no-traffic");
     // For a drop, a packet of other traffic is as good as a probe.
     assert_eq!(pair.connect(), Met::Silence);
@@ -232,14 +232,63 @@ fn apply_and_status_tell_what_was_proven() {
 
 #[test]
 fn a_probe_confirms_a_share_and_is_no_leak_of_a_rule_for_forgotten_connections() {
-    for (condition, said) in
-        [("share = 0.9", "CONFIRMED"), ("only_open = true", "a new one"), ("idle = '1s'", "a new one")]
-    {
+    for (condition, code, said) in [
+        ("share = 0.9", 0, "CONFIRMED"),
+        ("probability = 0.1", 0, "CONFIRMED"),
+        ("only_open = true", 3, "a new one"),
+        ("idle = '1s'", 3, "a new one"),
+    ] {
         let pair = Pair::new();
         let nodes = [("one", pair.node_target(), "10.99.0.1"), ("two", pair.peer_target(), "10.99.0.2")];
         let policy = format!("rule = [{{ node = 'one', ports = [5432], action = 'drop', {condition} }}]");
-        crate::command::Files::new(&inventory(&nodes), &policy)
-            .run("apply", &["--prove"])
-            .assert_ends(0, said);
+        Files::new(&inventory(&nodes), &policy).run("apply", &["--prove"]).assert_ends(code, said);
     }
+}
+
+#[test]
+fn without_an_inventory_the_node_probes_its_own_connections() {
+    let cases = [
+        ("--direction out --peers 10.99.0.2 --peer-ports 6379 --action reset", 0, "CONFIRMED 10.99.0.2"),
+        ("--direction both --peers 10.99.0.2 --protocol all --action drop --backend nft", 0, "CONFIRMED"),
+        ("--peers 10.99.0.2 --action drop", 0, "CONFIRMED"),
+        ("--direction both --peers 10.99.0.2 --delay 50ms", 0, "CONFIRMED"),
+        // No host has this address, so the probe never leaves.
+        ("--direction out --peers 10.99.0.77 --action drop --backend tc", 3, "NO-TRAFFIC"),
+        ("--ports 5432 --loopback --action drop", 3, "NO-TRAFFIC everyone"),
+        ("--peers 127.0.0.1 --action drop", 3, "from no host that netsplit knows"),
+    ];
+    at_once(cases, |(options, code, said)| {
+        Pair::new().apply(&format!("{options} --prove")).assert_ends(code, said);
+    });
+}
+
+#[test]
+fn on_a_host_with_only_lo_the_probe_there_proves_a_cut() {
+    let pair = Pair::new();
+    pair.exec("ip link del eth0");
+    pair.apply("--ports 5432 --loopback --action drop --prove").assert_ends(0, "CONFIRMED lo");
+}
+
+#[test]
+fn a_cut_with_a_known_way_around_it_is_not_confirmed() {
+    const REDIRECT: &str = "table ip nat { chain pre { type nat hook prerouting priority -100; tcp dport 80 redirect to 5432; }; }";
+    // The peer also has an address of IPv6.
+    let cases = [
+        ("peers = ['pg2']", false, 3, "pg2 also has fd99::2"),
+        ("peers = ['pg2'], all_addresses = true", false, 0, "CONFIRMED"),
+        ("peers = ['pg2'], all_addresses = false", false, 0, "CONFIRMED"),
+        ("peers = ['10.99.0.2']", false, 0, "CONFIRMED"),
+        ("ports = [5432]", true, 3, "misses the connections that NAT leads from port 80"),
+        ("ports = [80, 5432]", true, 0, "CONFIRMED"),
+    ];
+    at_once(cases, |(keys, has_nat, code, said)| {
+        let pair = Pair::new();
+        if has_nat {
+            load(&pair, REDIRECT);
+        }
+        let policy = format!("rule = [{{ node = 'pg1', action = 'drop', {keys} }}]");
+        let applied = Files::new(&cluster(&pair, false), &policy).run("apply", &["--prove"]);
+        applied.assert_ends(code, said);
+        assert_eq!(first_verdict(applied.out.trim()) == "confirmed", code == 0, "{keys}");
+    });
 }

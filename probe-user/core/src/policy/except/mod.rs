@@ -4,6 +4,7 @@
 //! for what remains. So an exception cannot let a packet pass that another rule or another cut stops, and all that reads a plan
 //! sees what the kernel enforces.
 
+mod cover;
 mod region;
 mod set;
 
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     Action, Direction, Flows, Narrowing, Peer, PlannedRule, Port, PortRange, Protocol, RejectWith, Terms,
 };
+pub(crate) use cover::{Obstacle, stopping_cuts};
 use region::Region;
 pub use set::addresses_without;
 pub(super) use set::{addresses_between, other_addresses};

@@ -10,6 +10,7 @@ use ipnet::IpNet;
 use super::{AddressSurvey, Found, Lookup, Targets, Why, resolve_asking};
 use crate::{
     cluster::{Inventory, Node, Target},
+    cut::DoubtKind,
     policy::{
         LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, Role, Roles, Terms, addresses_without,
     },
@@ -123,18 +124,18 @@ impl Roles {
         let Ok(full_plan) = resolve_asking(&with_all_addresses(policy), targets, &mut roles, ask) else {
             return AddressSurvey::default();
         };
-        let mut warnings = Vec::new();
+        let mut doubts = Vec::new();
         let open = roles.addresses_left_open(plan, &full_plan, &cluster);
         if !open.is_empty() {
-            warnings.push(describe_open_addresses(&open));
+            doubts.push(DoubtKind::OpenAddresses.saying(describe_open_addresses(&open)));
         }
         for (host, why) in roles.failures(&Lookup::Addresses) {
-            warnings.push(format!(
+            doubts.push(DoubtKind::UnknownAddresses.saying(format!(
                 "netsplit does not know whether {} has further addresses, and cuts none of them: {why}",
                 cluster.name_of_host(host)
-            ));
+            )));
         }
-        AddressSurvey::new(warnings, policy, plan, &cluster, &roles)
+        AddressSurvey::new(doubts, policy, plan, &cluster, &roles)
     }
 
     /// Returns the further addresses that a node cuts in `full_plan` but not in `plan`, by the name of their machine.
@@ -185,7 +186,10 @@ fn describe_open_addresses(open: &BTreeMap<&str, BTreeSet<IpAddr>>) -> String {
         let addresses: Vec<_> = addresses.iter().map(IpAddr::to_string).collect();
         clauses.push(format!("{machine} also has {}", addresses.join(", ")));
     }
-    format!("the cut leaves addresses open: {}. `all_addresses = true` cuts them, too", clauses.join("; "))
+    format!(
+        "the cut leaves addresses open: {}. `all_addresses = true` cuts them, too, and `all_addresses = false` says that they are to stay open",
+        clauses.join("; ")
+    )
 }
 
 /// Every interface has such an address of IPv6, and servers are rarely reached by it.

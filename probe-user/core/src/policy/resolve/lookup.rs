@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{ResolveError, Targets, Why, resolve};
 use crate::{
     cluster::{Inventory, Node, Pod, Target},
+    cut::{CutDoubt, DoubtKind},
     policy::{
         Peer, Plan, Policy, Port, Protocol, Role, Roles, Terms,
         narrow::{NamedPeer, Process, ProcessBy},
@@ -264,7 +265,7 @@ impl Roles {
     }
 
     /// Says which ways to the nodes are unknown, and so were not cut.
-    pub fn unknown_ways(&self) -> Vec<String> {
+    pub fn unknown_ways(&self) -> Vec<CutDoubt> {
         let unknown =
             self.answers.iter().flat_map(|answers| &answers.0).filter_map(|((on, lookup), answer)| {
                 let why = answer.as_ref().err()?;
@@ -276,7 +277,7 @@ impl Roles {
                     _ => None,
                 }
             });
-        unknown.map(|what| format!("netsplit does not know {what}")).collect()
+        unknown.map(|what| DoubtKind::UnknownWay.saying(format!("netsplit does not know {what}"))).collect()
     }
 }
 

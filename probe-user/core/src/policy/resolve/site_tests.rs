@@ -37,7 +37,9 @@ fn planned(part: &str, leader: &str) -> String {
         })
     });
     lines
-        .chain(roles.survey_addresses(&policy, &plan, &targets, held).warnings)
+        .chain(
+            roles.survey_addresses(&policy, &plan, &targets, held).doubts.into_iter().map(|doubt| doubt.what),
+        )
         .collect::<Vec<_>>()
         .join("; ")
 }
@@ -74,8 +76,8 @@ fn an_isolated_site_loses_every_other_machine() {
 #[test]
 fn further_addresses_are_named_or_cut() {
     let rule = "[[rule]]\nnode = 'db1'\npeers = ['db3']";
-    let warning =
-        "the cut leaves addresses open: db3 also has fd00::3. `all_addresses = true` cuts them, too";
+    let warning = "the cut leaves addresses open: db3 also has fd00::3. `all_addresses = true` cuts them, too, and \
+         `all_addresses = false` says that they are to stay open";
     assert_eq!(planned(rule, "db1"), format!("db1 in 10.2.0.1; {warning}"));
     assert_eq!(planned(&format!("{rule}\nall_addresses = true"), "db1"), "db1 in 10.2.0.1,fd00::3,fe80::3");
     assert_eq!(planned(&format!("{rule}\nall_addresses = false"), "db1"), "db1 in 10.2.0.1");

@@ -11,7 +11,7 @@ use super::{Found, Lookup, further::is_link_local};
 use crate::{
     at_once,
     cluster::{Inventory, Node, Target},
-    cut::{CutId, Lapse},
+    cut::{CutDoubt, CutId, Lapse},
     events::Unenforced,
     policy::{Plan, Policy, Roles},
 };
@@ -20,8 +20,8 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 #[doc(hidden)]
 pub struct AddressSurvey {
-    /// The sentences about the addresses that stay open, or are unknown.
-    pub warnings: Vec<String>,
+    /// The addresses that stay open, or are unknown.
+    pub doubts: Vec<CutDoubt>,
     peers: Vec<CutPeer>,
     /// The addresses that some machine had. A failover can move one of them.
     known: BTreeSet<IpAddr>,
@@ -38,13 +38,13 @@ struct CutPeer {
 
 impl AddressSurvey {
     pub(super) fn new(
-        warnings: Vec<String>,
+        doubts: Vec<CutDoubt>,
         policy: &Policy,
         plan: &Plan,
         cluster: &Inventory,
         roles: &Roles,
     ) -> Self {
-        let mut survey = Self { warnings, ..Self::default() };
+        let mut survey = Self { doubts, ..Self::default() };
         survey.known.extend(cluster.virtual_address);
         let terms = policy
             .rules

@@ -28,6 +28,8 @@ fn edge(expect: ProbeMet) -> PlannedEdge {
     };
     PlannedEdge {
         lacks_neighbours: false,
+        may_be_filtered: false,
+        way_around: None,
         probe_source: None,
         node: "pg1".to_owned(),
         rule: 0,
@@ -190,4 +192,34 @@ fn a_silent_datagram_is_no_leak_of_a_rule_that_flaps() {
     assert_eq!(verdict(ProbeKind::Datagram, 8), EdgeVerdict::NoTraffic);
     assert_eq!(verdict(ProbeKind::Datagram, 1), EdgeVerdict::Leaked);
     assert_eq!(verdict(ProbeKind::Connect, 8), EdgeVerdict::Leaked);
+}
+
+#[test]
+fn a_probe_that_a_firewall_may_have_stopped_shows_no_leak() {
+    use EdgeVerdict::{Confirmed, Leaked, NoTraffic};
+    use ProbeMet::{Passes, Rejected, Reset, Silence};
+    let outside = PlannedEdge { may_be_filtered: true, ..edge(Silence) };
+    for (met, hits, packets, verdict) in [
+        (Silence, 1, 1, Confirmed),
+        (Silence, 0, 0, NoTraffic),
+        (Rejected, 0, 0, NoTraffic),
+        // Other traffic still proves a drop.
+        (Silence, 0, 7, Confirmed),
+        (Passes, 0, 7, Leaked),
+        (Reset, 0, 0, Leaked),
+    ] {
+        assert_eq!(one(&outside, &[probe(met.clone(), hits, 1)], packets).0, verdict, "{met:?} {hits}");
+    }
+}
+
+#[test]
+fn nothing_confirms_an_edge_with_a_way_around_it() {
+    let mut open = edge(ProbeMet::Silence);
+    crate::cut::DoubtKind::OpenAddresses.saying("pg2 also has fd00::2").note_in([&mut open]);
+    for probes in [vec![probe(ProbeMet::Silence, 1, 1)], Vec::new()] {
+        let (verdict, why) = one(&open, &probes, 1);
+        assert_eq!(verdict, EdgeVerdict::NoTraffic, "{why}");
+        assert!(why.ends_with(", but pg2 also has fd00::2"), "{why}");
+    }
+    assert_eq!(one(&open, &[probe(ProbeMet::Passes, 0, 1)], 0).0, EdgeVerdict::Leaked);
 }

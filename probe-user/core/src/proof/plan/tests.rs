@@ -258,7 +258,7 @@ fn a_cut_that_was_there_before_decides_first() {
     assert_eq!(
         in_words(&planned_edges(&reset, Some(&cluster), &drop.nodes)),
         [
-            "pg2 pg1 - an earlier cut already decides these packets",
+            "pg2 pg1 - an earlier cut already decided these packets when this one began",
             "pg2 pg1 netns:pg2 > 10.0.0.1:8008 Connect Reset by pg1/0 1"
         ]
     );
@@ -277,7 +277,7 @@ fn a_probe_passes_earlier_cuts_only_if_it_surely_comes_through_in_time() {
         (&[delay], delay, "Late"),
         (&[delay, delay], drop, "longer than a probe waits"),
         (&["'throttle'\nrate = '1Mbit'"], drop, "longer than a probe waits"),
-        (&[delay, drop], delay, "already decides"),
+        (&[delay, drop], delay, "already decided"),
         (&["'drop'\nprobability = 0.1"], delay, "stops some"),
         (&[drop], "'delay'\ndelay = '1s'\nloopback = true", "127.0.0.1:5432 Connect Late"),
     ] {
@@ -306,4 +306,66 @@ fn a_rule_for_all_protocols_has_a_probe_on_each_edge_also_with_an_exception() {
     let cluster = cluster();
     let edges = planned_edges(&plan(rule, Some(&cluster)), Some(&cluster), &[]);
     assert!(!edges.is_empty() && edges.iter().all(|edge| edge.probe.is_ok()), "{:#?}", in_words(&edges));
+}
+
+#[test]
+fn a_proof_without_an_inventory_probes_from_the_node() {
+    for (keys, edges) in [
+        (
+            "direction = 'out'\npeer_ports = [6379]",
+            &["everyone netns:db1 netns:db1 > 192.0.2.1:6379 Connect Silence by netns:db1/0 1"][..],
+        ),
+        (
+            "direction = 'both'\npeers = ['10.1.0.7', '10.2.0.0/24']",
+            &[
+                "10.1.0.7 netns:db1 netns:db1 > 10.1.0.7:5432 Connect Silence by netns:db1/0 1",
+                "10.2.0.0/24 netns:db1 netns:db1 > 10.2.0.1:5432 Connect Silence by netns:db1/0 1",
+            ],
+        ),
+        // The rule hits the answer. Only a host that the policy names may get a probe.
+        (
+            "peers = ['10.1.0.7', '10.2.0.0/24']",
+            &[
+                "10.1.0.7 netns:db1 netns:db1 > 10.1.0.7:5432 Connect Silence by netns:db1/0 6",
+                "10.2.0.0/24 netns:db1 - no inventory says how to enter it",
+            ],
+        ),
+        // The peer would have to connect.
+        ("ports = [5432]\npeers = ['10.1.0.7']", &["10.1.0.7 netns:db1 - no inventory says how to enter it"]),
+    ] {
+        let plan = plan(&format!("[[rule]]\nnode = 'local'\naction = 'drop'\n{keys}"), None);
+        assert_eq!(in_words(&edges_to_prove(&plan, None, &[])), edges, "{keys}");
+    }
+}
+
+#[test]
+fn a_proof_probes_the_other_machines_of_an_inventory() {
+    let mut cluster = cluster();
+    cluster.etcd.on = vec![Node::new("etcd1", Target::Netns("etcd1".to_owned()), [10, 0, 0, 9].into())];
+    for (terms, expected) in [
+        (
+            "node = 'etcd1'\npeers = ['pg1']",
+            "pg1 etcd1 netns:pg1 > 10.0.0.9:2379 Connect Silence by etcd1/0 1",
+        ),
+        (
+            "node = 'pg1'\npeers = ['etcd1']",
+            "etcd1 pg1 netns:etcd1 > 10.0.0.1:2379 Connect Silence by pg1/0 1",
+        ),
+    ] {
+        let plan = plan(&format!("[[rule]]\n{terms}\nports = [2379]\naction = 'drop'"), Some(&cluster));
+        let edges = edges_to_prove(&plan, Some(&cluster), &[]);
+        assert_eq!((in_words(&edges), edges[0].may_be_filtered), (vec![expected.to_owned()], true));
+    }
+}
+
+#[test]
+fn a_proof_takes_a_port_that_an_earlier_cut_leaves() {
+    let cluster = cluster();
+    let earlier = plan("[[rule]]\nnode = 'pg1'\nports = [5432]\naction = 'drop'", Some(&cluster));
+    let later =
+        plan("[[rule]]\nnode = 'pg1'\nexcept = { peers = ['10.9.9.9'] }\naction = 'reset'", Some(&cluster));
+    assert_eq!(
+        in_words(&edges_to_prove(&later, Some(&cluster), &earlier.nodes)),
+        ["pg2 pg1 netns:pg2 > 10.0.0.1:9 Connect Reset by pg1/0 1"]
+    );
 }

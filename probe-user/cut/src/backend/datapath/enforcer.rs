@@ -121,6 +121,28 @@ impl Enforcer for Ebpf {
         Ok(cuts)
     }
 
+    fn cuts_here(&self) -> Result<Vec<CutStatus>, CutError> {
+        if self.is_idle() {
+            return Ok(Vec::new());
+        }
+        match Datapath::of_this_namespace()? {
+            Some(datapath) => Ok(status_now(&datapath)?),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    fn has_unreadable_cuts(&self) -> bool {
+        if self.is_idle() {
+            return false;
+        }
+        let is_unreadable = |datapath: &Datapath| {
+            let read = || banks::check_version(&datapath.pins).and_then(|()| datapath.journal());
+            // Another controller may be changing or removing it at this moment.
+            read().or_else(|_| read()).is_err() && datapath.is_whole()
+        };
+        Datapath::all().is_ok_and(|all| all.iter().any(is_unreadable))
+    }
+
     fn traffic(&self) -> Result<CutTraffic, CutError> {
         let mut all = CutTraffic::default();
         if is_out_of_reach() {

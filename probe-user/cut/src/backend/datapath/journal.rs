@@ -124,6 +124,7 @@ impl CutRecord {
             bytes,
             first,
             last,
+            hidden_by: Vec::new(),
         };
         let rules: Vec<_> = self.rules.iter().zip(sums).map(rule).collect();
         let hits: Vec<_> = rules.iter().map(|rule| rule.hits_on(&self.node)).collect();

@@ -13,7 +13,10 @@ use crate::backend::{
     nft::{drops_input, read_nat},
 };
 use netsplit_host::within;
-use netsplit_model::policy::{NodePlan, PlannedRule};
+use netsplit_model::{
+    cut::{CutDoubt, DoubtKind},
+    policy::{NodePlan, PlannedRule},
+};
 
 /// The most detours of a rule that netsplit names.
 const MOST_DETOURS: usize = 5;
@@ -55,17 +58,22 @@ impl<'a> NodeWithNat<'a> {
         }
     }
 
-    /// Returns a sentence for each way in which NAT makes a rule differ from what it says.
-    pub(in crate::backend) fn doubts(&self, by_nft: bool) -> Vec<String> {
+    /// Returns a doubt for each way in which NAT makes a rule differ from what it says.
+    pub(in crate::backend) fn doubts(&self, by_nft: bool) -> Vec<CutDoubt> {
         let mut doubts = Vec::new();
         for rule in &self.node.rules {
-            let mut warn =
-                |what: &str| doubts.push(format!("on {}, rule {} {what}", self.node.node, rule.origin + 1));
+            let mut warn = |kind: DoubtKind, what: &str| {
+                doubts.push(kind.saying(format!("on {}, rule {} {what}", self.node.node, rule.origin + 1)));
+            };
             if !by_nft && let Some(difference) = self.differs_by_ebpf(rule) {
-                warn(&format!("{difference}; `--backend nft` is exact, for the rules that it can enforce"));
+                warn(
+                    DoubtKind::InexactBesideNat,
+                    &format!("{difference}; `--backend nft` is exact, for the rules that it can enforce"),
+                );
             }
             if self.may_drop_delayed && delays_on_lo(rule) {
                 warn(
+                    DoubtKind::UntrackedOnLoopback,
                     "makes its packets on lo untracked, because of NAT. They are lost unless the firewall accepts all on lo",
                 );
             }
@@ -76,10 +84,13 @@ impl<'a> NodeWithNat<'a> {
             if has_exception(rule) {
                 let targets = judged_targets(&self.nat, rule, &self.own);
                 if rule.interfaces.is_empty() && !targets.is_empty() {
-                    warn(&format!(
-                        "also judges the packets of {targets}, to which NAT leads. So it can cut connections that it excepts; \
+                    warn(
+                        DoubtKind::JudgesNatTargets,
+                        &format!(
+                            "also judges the packets of {targets}, to which NAT leads. So it can cut connections that it excepts; \
                          a further exception with these `peers` spares them"
-                    ));
+                        ),
+                    );
                 }
                 continue;
             }
@@ -88,7 +99,7 @@ impl<'a> NodeWithNat<'a> {
                 .map(ToString::to_string)
                 .collect();
             for detour in found.iter().take(MOST_DETOURS) {
-                warn(detour);
+                warn(DoubtKind::NatDetour, detour);
             }
             let names_ends = !(rule.ports.is_empty()
                 && rule.peer_ports.is_empty()
@@ -96,6 +107,7 @@ impl<'a> NodeWithNat<'a> {
                 && rule.addresses.is_empty());
             if found.len() > MOST_DETOURS || self.nat.is_incomplete && names_ends {
                 warn(
+                    DoubtKind::UnlistedNat,
                     "may miss connections, because netsplit cannot list all of the node's NAT. Name arrivals as they are before NAT, \
                      and the node's own connections as they are after it; `conntrack -L` shows both",
                 );

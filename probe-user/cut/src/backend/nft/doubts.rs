@@ -6,15 +6,29 @@ use super::{
 };
 use crate::backend::links::Links;
 use netsplit_host::within;
-use netsplit_model::policy::{Direction, NodePlan, PlannedRule};
+use netsplit_model::{
+    cut::{CutDoubt, DoubtKind},
+    policy::{Direction, NodePlan, PlannedRule},
+};
 
-/// Returns a sentence for each rule that nft enforces otherwise than it says. A node that cannot be read has none.
-pub(in crate::backend) fn doubts(node: &NodePlan) -> Vec<String> {
+/// Returns a doubt for each rule that nft enforces otherwise than it says. A node that cannot be read has none.
+pub(in crate::backend) fn doubts(node: &NodePlan) -> Vec<CutDoubt> {
     within(&node.target, || [unanswered(node), undropped(node)].concat()).unwrap_or_default()
 }
 
+/// Returns whether the calling thread's network namespace may pass on the packets of other hosts.
+pub(crate) fn forwards_packets() -> bool {
+    let Ok(links) = Links::read() else { return true };
+    links.has_switch() || is_router(&links)
+}
+
+/// A container forwards by default, and has only `lo` and one other interface.
+fn is_router(links: &Links) -> bool {
+    links.iter().filter(|link| link.is_up).count() > 2 && forwards()
+}
+
 /// Names each rule that should answer the packets which the node only passes on, where netfilter cannot.
-fn unanswered(node: &NodePlan) -> Vec<String> {
+fn unanswered(node: &NodePlan) -> Vec<CutDoubt> {
     let answers_others = |rule: &&PlannedRule| {
         rule.action.answers() && !is_of_sockets(rule) && rule.narrowing.process.is_none()
     };
@@ -23,40 +37,39 @@ fn unanswered(node: &NodePlan) -> Vec<String> {
         return Vec::new();
     }
     let Ok(links) = Links::read() else { return Vec::new() };
-    // A container forwards by default, and has only `lo` and one other interface.
-    let is_router = links.iter().filter(|link| link.is_up).count() > 2 && forwards();
+    let forwards_packets = links.has_switch() || is_router(&links);
     let mut all = Vec::new();
     for rule in rules {
-        let what = if rule.direction != Direction::In && (links.has_switch() || is_router) {
-            "lets forwarded packets leave, such as those of containers"
+        let (kind, what) = if rule.direction != Direction::In && forwards_packets {
+            (DoubtKind::ForwardedPacketsLeave, "lets forwarded packets leave, such as those of containers")
         } else if links.has_switch() {
-            "may drop the frames that a bridge forwards without an answer"
+            (DoubtKind::UnansweredFrames, "may drop the frames that a bridge forwards without an answer")
         } else {
             continue;
         };
-        all.push(format!(
+        all.push(kind.saying(format!(
             "on {}, rule {} {what}, because nft enforces it; `--backend tc` answers them",
             node.node,
             rule.origin + 1
-        ));
+        )));
     }
     all
 }
 
 /// Names each rule that drops departures, if a firewall may change their priority. The egress hook knows them only by that.
-fn undropped(node: &NodePlan) -> Vec<String> {
+fn undropped(node: &NodePlan) -> Vec<CutDoubt> {
     let rules: Vec<_> = node.rules.iter().filter(|rule| Hook::of(rule).contains(&Hook::Leaving)).collect();
     if rules.is_empty() || !sets_priority() {
         return Vec::new();
     }
     let mut all = Vec::new();
     for rule in rules {
-        all.push(format!(
+        all.push(DoubtKind::ClassifiedPacketsLeave.saying(format!(
             "on {}, rule {} may let packets leave whose priority the firewall sets, as by CLASSIFY, because nft enforces it; \
              `--backend tc` drops them",
             node.node,
             rule.origin + 1
-        ));
+        )));
     }
     all
 }

@@ -6,7 +6,7 @@ use super::{
     NftError,
     hook::Hook,
     layout::Layout,
-    listing::{Known, check_json, journals},
+    listing::{Known, check_json, has_unreadable_journal, journals},
     lock::Lock,
     process::{self, OpenSocket},
     record::{NftCutRecord, NftHookPoint},
@@ -202,6 +202,24 @@ impl Enforcer for Nft {
             cuts.extend(found.into_iter().flatten().map(|cut| super::status::found_in(cut, &file)));
         }
         Ok(cuts)
+    }
+
+    fn cuts_here(&self) -> Result<Vec<CutStatus>, CutError> {
+        if !has_own_table() {
+            return Ok(Vec::new());
+        }
+        let mut known = table::read()?;
+        known.records.retain(|record| !is_reloaded(record).unwrap_or(false));
+        Ok(cuts_of(&known)?)
+    }
+
+    fn has_unreadable_cuts(&self) -> bool {
+        let is_unreadable = |file: &PathBuf| {
+            let seems_so = inside(file, has_unreadable_journal).ok().flatten().unwrap_or(false);
+            // Netlink reads a journal in several steps, and another controller may be replacing it at this moment.
+            seems_so && inside(file, table::read).ok().flatten().is_some_and(|known| known.unreadable > 0)
+        };
+        tables().iter().any(is_unreadable)
     }
 
     fn traffic(&self) -> Result<CutTraffic, CutError> {

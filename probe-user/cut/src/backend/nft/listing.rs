@@ -149,14 +149,27 @@ pub(crate) fn journals() -> Result<Vec<crate::backend::datapath::CutRecord>, Nft
     Ok(known.records.into_iter().map(|record| record.cut).collect())
 }
 
+/// Returns whether the journal of a cut cannot be read. Starts no nft.
+pub(super) fn has_unreadable_journal() -> Result<bool, NftError> {
+    for (family, set) in netlink::names(SETS)?.iter().filter(|(_, name)| name.starts_with(JOURNAL)) {
+        let pieces = pieces_of(family, set)?;
+        if !pieces.is_empty() && NftCutRecord::read(pieces).is_err() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 fn with_journals(mut known: Known) -> Result<Known, NftError> {
     for (family, set) in known.sets.clone().iter().filter(|(_, name)| name.starts_with(JOURNAL)) {
-        let elements = netlink::elements(family, set)?.into_iter();
-        let pieces =
-            elements.filter_map(|it| Some((u32::from_ne_bytes(*it.key.first_chunk()?), it.comment?)));
-        known.add_journal(set, pieces.collect());
+        known.add_journal(set, pieces_of(family, set)?);
     }
     Ok(known)
+}
+
+fn pieces_of(family: &str, set: &str) -> Result<Vec<(u32, String)>, NftError> {
+    let elements = netlink::elements(family, set)?.into_iter();
+    Ok(elements.filter_map(|it| Some((u32::from_ne_bytes(*it.key.first_chunk()?), it.comment?))).collect())
 }
 
 fn read_by_nft() -> Result<Known, NftError> {

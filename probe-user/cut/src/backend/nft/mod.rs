@@ -41,6 +41,7 @@ mod traffic;
 pub(super) mod untracked;
 
 pub(super) use doubts::doubts;
+pub(crate) use doubts::forwards_packets;
 pub use enforcer::Nft;
 pub use error::NftError;
 pub(super) use firewall::{drops_input, has_nat, read_nat};

@@ -349,6 +349,7 @@ fn status(id: &CutId, node: &NodePlan, packets: u64) -> CutStatus {
         bytes: packets * 74,
         first: now,
         last: now,
+        hidden_by: Vec::new(),
     };
     CutStatus {
         id: id.clone(),

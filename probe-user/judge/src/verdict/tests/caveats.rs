@@ -6,6 +6,7 @@ use super::systems::{COMMANDS, cluster, scenario};
 use crate::verdict::{RunResult, RunVerdict, not_checked::NotChecked};
 use netsplit_model::{
     consequence::Consequence::{Invalid, Note, Unknown},
+    cut::DoubtKind,
     events::{RowsTwice, Source},
     traffic::EntryKey,
 };
@@ -26,6 +27,7 @@ fn each_kind_of_warning_has_its_consequence() {
         (Warning::UncountedEntries { rule: rule(), entries: port(true) }, Unknown),
         (Warning::UncountedEntries { rule: rule(), entries: port(false) }, Note),
         (Warning::OtherCut { cut: text() }, Unknown),
+        (Warning::UnprovenCut { doubt: DoubtKind::NatDetour.saying("") }, Unknown),
         (Warning::InexactCut { what: text() }, Note),
         (Warning::FailedReads { client: text(), failed: 1, all: 2 }, Note),
         (Warning::LostSlots { slots: Vec::new(), primary: text() }, Note),

@@ -5,9 +5,11 @@ use crate::verdict::{
     figures::{harms, lost_elsewhere},
 };
 use netsplit_model::cluster::{LabFacts, Target};
+use netsplit_model::cut::DoubtKind;
 use netsplit_model::events::{
-    ClientRead, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses, Host, HostRuns, Hosts,
-    LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition, Watched,
+    ClientRead, DoubtedCut, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses, Host, HostRuns,
+    Hosts, LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition,
+    Watched,
 };
 use netsplit_record::{
     Accepted, ClientResult, Warning,
@@ -274,7 +276,19 @@ fn a_run_on_another_cluster_than_a_lab_names_what_netsplit_cannot_know_of_it() {
 }
 
 #[test]
-fn a_way_that_a_cut_leaves_open_is_a_warning() {
+fn a_run_whose_cut_has_a_way_around_it_is_unknown() {
+    let doubt = DoubtKind::OpenAddresses.saying("pg2 also has fd00::2");
+    let doubted = DoubtedCut { cut: "c0ffee".to_owned(), doubt: doubt.clone() };
+    let story = Story::healthy().of_today().writing(-8.0, 60.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
+    let story = story.tell(0.1, "", Source::Cut, doubted);
+    let result = judged(&story.reverted(30.0, "pg1").kept(61.0, |_, _| true), "");
+    assert_eq!(result.figures.warnings, [Warning::UnprovenCut { doubt }]);
+    assert_eq!(result.verdict, RunVerdict::Unknown);
+    assert!(result.reason.as_ref().is_some_and(|reason| reason.contains("fd00::2")), "{:?}", result.reason);
+}
+
+#[test]
+fn a_note_about_a_cut_is_a_warning() {
     let what = "pg2 also has the address fd00::2";
     let story = cut().tell(0.1, "", Source::Cut, Trouble(what.to_owned()));
     let story = story.tell(0.1, "", Source::Agent, Trouble("another problem".to_owned()));

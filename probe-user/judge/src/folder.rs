@@ -66,13 +66,18 @@ impl ResultKind {
         }
     }
 
+    /// Returns the kind of the result that a directory holds.
+    pub fn in_directory(directory: &Path) -> Option<Self> {
+        Self::ALL.into_iter().rfind(|kind| directory.join(kind.record()).exists())
+    }
+
     /// Fails if such a result can neither begin nor go on in a directory. It changes nothing.
     pub fn refuse_taken(self, directory: &Path) -> Result<(), Taken> {
         let can_go_on = matches!(self, Self::Hunt | Self::Map | Self::Tuning);
         if can_go_on && directory.join(self.record()).exists() {
             return Ok(());
         }
-        if Self::ALL.iter().any(|kind| directory.join(kind.record()).exists()) {
+        if Self::in_directory(directory).is_some() {
             return Err(Taken::ByRuns { directory: directory.to_owned() });
         }
         // The caller creates a missing directory, and reports one that it cannot use.

@@ -1,6 +1,6 @@
 //! Creates a lab's folders and files.
 //!
-//! Whoever reaches a lab's sockets can run programs as the servers' user. So a machine's folder is that user's alone. The lab's own folder
+//! A user who reaches a lab's sockets can run programs as the servers' user. So a machine's folder is that user's alone. The lab's own folder
 //! is root's, because root acts on the inventory, and starts servers by some of the files there.
 
 use std::{

@@ -15,10 +15,7 @@ use super::{
 };
 use netsplit_judge::{
     against::{Side, changes},
-    compare::JOURNAL as COMPARISON,
-    hunt::JOURNAL as HUNT,
-    map::JOURNAL as MAP,
-    suite::JOURNAL as SUITE,
+    folder::ResultKind,
     verdict::rebuild,
 };
 use netsplit_model::document::{self, FileKind};
@@ -90,25 +87,27 @@ pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Re
         return against_earlier(directory, old, *format);
     }
     let verbose = *format == Format::Table;
-    let has = |journal| directory.join(journal).exists();
-    if has(SUITE) {
-        of_suite(directory, *format)
-    } else if has(COMPARISON) {
-        let format = match table_or_json(directory, "a comparison", *format)? {
-            output::Format::Table => compare::Format::Table,
-            output::Format::Json => compare::Format::Json,
-        };
-        compare::show(&netsplit_report::compare::rebuild(directory)?, directory, format, verbose)
-    } else if has(crate::tune::JOURNAL) {
-        tune::show_again(directory, table_or_json(directory, "a tuning", *format)?, verbose)
-    } else if has(HUNT) {
-        let format = table_or_json(directory, "a hunt", *format)?;
-        hunt::show(&netsplit_report::hunt::rebuild(directory)?, directory, format, verbose)
-    } else if has(MAP) {
-        let format = table_or_json(directory, "a map", *format)?;
-        map::show(&netsplit_report::map::rebuild(directory)?, directory, format, verbose)
-    } else {
-        of_run(directory, *format)
+    match ResultKind::in_directory(directory) {
+        Some(ResultKind::Run) | None => of_run(directory, *format),
+        Some(ResultKind::Suite) => of_suite(directory, *format),
+        Some(ResultKind::Comparison) => {
+            let format = match table_or_json(directory, "a comparison", *format)? {
+                output::Format::Table => compare::Format::Table,
+                output::Format::Json => compare::Format::Json,
+            };
+            compare::show(&netsplit_report::compare::rebuild(directory)?, directory, format, verbose)
+        }
+        Some(ResultKind::Tuning) => {
+            tune::show_again(directory, table_or_json(directory, "a tuning", *format)?, verbose)
+        }
+        Some(ResultKind::Hunt) => {
+            let format = table_or_json(directory, "a hunt", *format)?;
+            hunt::show(&netsplit_report::hunt::rebuild(directory)?, directory, format, verbose)
+        }
+        Some(ResultKind::Map) => {
+            let format = table_or_json(directory, "a map", *format)?;
+            map::show(&netsplit_report::map::rebuild(directory)?, directory, format, verbose)
+        }
     }
 }
 

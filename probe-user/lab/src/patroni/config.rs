@@ -228,7 +228,7 @@ pub(crate) fn watchdog(device: &Path) -> Value {
     json!({"mode": "required", "driver": "testing", "device": device})
 }
 
-/// Returns who may connect: whoever can enter the folder of the socket, and over TCP with a password, from the node itself and the
+/// Returns who may connect: each user who can enter the folder of the socket, and clients over TCP with a password, from the node itself and the
 /// lab's network. For a name, PostgreSQL looks up each client's address. The observer must see the servers without DNS, so its address comes first.
 fn pg_hba(shape: &Shape) -> Vec<String> {
     let mut sources = vec!["127.0.0.1/32".to_owned()];

@@ -169,7 +169,7 @@ fn replace(path: &Path, text: &str) -> io::Result<Option<PathBuf>> {
 fn say_what_stays(merged: &Merged, copy: &Path) {
     if merged.is_unrelated {
         say(
-            "the old inventory is about a cluster with another scope or other nodes, so its keys are not in the new one, except `protect`",
+            "the old inventory is about a cluster with another scope or other nodes, so its keys are not in the new one, except `protect` and `[site]`",
         );
     }
     if !merged.kept.is_empty() {

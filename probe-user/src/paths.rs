@@ -52,7 +52,10 @@ pub(crate) fn check(mut cluster: KnownCluster, agent: &dyn Agent, away: &[(Targe
     for path in &mut result.paths {
         path.seen = secrets.in_data(path.seen.take());
     }
-    result.not_checked = secrets.in_data(result.not_checked);
+    let warnings = result.warnings.iter_mut().map(|warning| &mut warning.text);
+    for text in warnings.chain(result.not_checked.iter_mut().map(|unchecked| &mut unchecked.text)) {
+        *text = secrets.in_text(text).into_owned();
+    }
     result
 }
 

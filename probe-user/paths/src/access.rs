@@ -6,21 +6,18 @@ use ipnet::IpNet;
 
 use crate::{
     cluster::KnownCluster,
+    failed_logins::WITHOUT_PASSWORD,
     finding::Finding,
     need::{Carries, Need, Purpose},
-    settings::Settings,
 };
-use netsplit_model::paths::{Handshake, HbaLine, HbaLogin, Tried};
+use netsplit_model::paths::{
+    Handshake, HbaLine, HbaLogin, Outcome, PasswordMatch, PatroniUser, PostgresFacts, Tried,
+};
 
 /// The methods of `pg_hba.conf` that check the role's own password.
 const BY_PASSWORD: [&str; 3] = ["md5", "scram-sha-256", "password"];
 
-pub(crate) fn denial(
-    cluster: &KnownCluster,
-    settings: &Settings,
-    need: &Need,
-    tried: &Tried,
-) -> Option<Finding> {
+pub(crate) fn denial(cluster: &KnownCluster, need: &Need, tried: &Tried) -> Option<Finding> {
     let handshake = &need.attempt.as_ref()?.handshake;
     if need.purpose == Purpose::Failsafe {
         return by_allowlist(cluster, need, tried.source?).or_else(|| by_rest_login(cluster, need));
@@ -29,7 +26,7 @@ pub(crate) fn denial(
         return None;
     }
     let found = match (need.purpose, handshake) {
-        (_, Handshake::Login(login)) => of_patroni(cluster, settings, need, login, tried.source?),
+        (_, Handshake::Login(login)) => of_patroni(cluster, need, login, tried),
         (_, Handshake::ClientLogin(login)) => after_reload(cluster, need, &login.in_hba(), tried.source),
         (Purpose::Replication, _) if !cluster.has_patroni() => {
             of_any_replication(cluster, need, tried.source?)
@@ -73,18 +70,12 @@ fn after_reload(
 }
 
 /// Finds what PostgreSQL would check after the password, and what its next reload changes.
-fn of_patroni(
-    cluster: &KnownCluster,
-    settings: &Settings,
-    need: &Need,
-    login: &HbaLogin,
-    source: IpAddr,
-) -> Option<Finding> {
+fn of_patroni(cluster: &KnownCluster, need: &Need, login: &HbaLogin, tried: &Tried) -> Option<Finding> {
+    let source = tried.source?;
     let Some(postgres) = cluster.postgres(&need.to) else { return Some(Finding::HbaUnread) };
     if let Some(finding) = after_reload(cluster, need, login, Some(source)) {
         return Some(finding);
     }
-    let method = login.method(&postgres.lines, Some(source));
     let has_right = match login.database.as_deref() {
         None => postgres.replicators.contains(&login.user),
         Some("postgres") if postgres.without_rewind.contains(&login.user) => false,
@@ -93,26 +84,55 @@ fn of_patroni(
     if !has_right {
         return Some(Finding::NoRight(login.clone()));
     }
-    if !BY_PASSWORD.contains(&method?) {
+    if tried.outcome != Outcome::AsksPassword {
         return None;
     }
-    if postgres.without_password.contains(&login.user)
-        || method == Some("scram-sha-256") && postgres.with_md5.contains(&login.user)
+    // The server has shown that no line applies whose method needs no password.
+    let mut lines = postgres.lines.clone();
+    lines.retain(|line| line.auth_method != "trust" && !WITHOUT_PASSWORD.contains(&&*line.auth_method));
+    let method = login.method(&lines, Some(source)).filter(|method| BY_PASSWORD.contains(method))?;
+    unusable_verifier(postgres, &login.user, method).or_else(|| wrong_password(cluster, need, login))
+}
+
+/// Finds a role that no password would let in.
+fn unusable_verifier(postgres: &PostgresFacts, user: &String, method: &str) -> Option<Finding> {
+    if postgres.without_password.contains(user)
+        || method == "scram-sha-256" && postgres.with_md5.contains(user)
     {
-        return Some(Finding::NoPassword { user: login.user.clone(), method: method?.to_owned() });
+        return Some(Finding::NoPassword { user: user.clone(), method: method.to_owned() });
     }
-    // A role has one password, also in two sites. That of the most nodes counts, and in a tie that of a standby, which uses it.
-    let password = |node: &str| cluster.patroni(node)?.passwords.get(&login.user);
-    let of_other_site =
-        cluster.nodes_of_pair.iter().map(|node| &node.name).filter(|name| !settings.nodes.contains(name));
-    let nodes: Vec<&String> = settings.nodes.iter().chain(of_other_site).collect();
-    let known = || nodes.iter().copied().filter(|node| password(node).is_some());
-    let votes = |node: &&String| {
-        (known().filter(|other| password(other) == password(node)).count(), !settings.is_primary(node))
-    };
-    let usual = known().max_by_key(votes)?;
-    (password(&need.from)? != password(usual)?)
-        .then(|| Finding::OtherPassword { user: login.user.clone(), than: usual.clone() })
+    postgres.expired.contains(user).then(|| Finding::PasswordExpired(user.clone()))
+}
+
+fn wrong_password(cluster: &KnownCluster, need: &Need, login: &HbaLogin) -> Option<Finding> {
+    let role = login.user.clone();
+    if !cluster.patroni(&need.from)?.passwords.contains_key(&PatroniUser::making(login)) {
+        return Some(Finding::PasswordElsewhere(role));
+    }
+    match password_at_server(cluster, need, login) {
+        Some(PasswordMatch::Right) => None,
+        Some(PasswordMatch::Wrong) => Some(Finding::WrongPassword(role)),
+        None => Some(Finding::PasswordNotCompared(role)),
+    }
+}
+
+/// Returns whether the client's password fits the server's verifier. Each node has compared only its own password with its own copy of
+/// the role, because neither may leave it.
+fn password_at_server(cluster: &KnownCluster, need: &Need, login: &HbaLogin) -> Option<PasswordMatch> {
+    let user = PatroniUser::making(login);
+    let compared_on = |node: &str| cluster.postgres(node)?.passwords.get(&user).copied();
+    let version_on = |node: &str| cluster.postgres(node)?.role_versions.get(&login.user);
+    if version_on(&need.from) == version_on(&need.to) {
+        return compared_on(&need.from);
+    }
+    // One of the two has not replayed the last change of the role, or the client's PostgreSQL is down.
+    let fingerprint_on = |node: &str| cluster.patroni(node)?.passwords.get(&user);
+    let of_server = compared_on(&need.to)?;
+    if fingerprint_on(&need.from)? == fingerprint_on(&need.to)? {
+        return Some(of_server);
+    }
+    let is_same_role = cluster.patroni(&need.to)?.login_of(user) == Some(login);
+    (is_same_role && of_server == PasswordMatch::Right).then_some(PasswordMatch::Wrong)
 }
 
 fn after_restart(cluster: &KnownCluster, need: &Need, address: IpAddr) -> Option<Finding> {

@@ -5,16 +5,18 @@ use std::{collections::BTreeSet, net::IpAddr};
 use crate::{
     cluster::KnownCluster,
     need::{Carries, Need, Purpose},
-    result::{Warning, WarningKind},
     settings::Settings,
+    unchecked::{Unchecked, UncheckedKind},
+    warning::{Warning, WarningKind},
 };
 use netsplit_model::{cluster::Server, document::in_a_row};
 
 pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Vec<Warning> {
+    let mut all = Vec::new();
     let mut texts = Vec::new();
     for address in virtual_addresses(cluster, needs) {
         match holders(cluster, address)[..] {
-            [] => texts.extend(without_holder(cluster, needs, address)),
+            [] => all.extend(without_holder(cluster, needs, address)),
             [holder] => {
                 texts.extend(at_a_standby(cluster, settings, needs, address, holder));
                 texts.extend(without_keepalived(cluster, needs, address, holder));
@@ -26,11 +28,12 @@ pub(crate) fn warnings(cluster: &KnownCluster, settings: &Settings, needs: &[Nee
         }
     }
     texts.extend(bound_to_one_node(cluster, needs));
-    texts.into_iter().map(|text| Warning::new(WarningKind::VirtualAddress, text)).collect()
+    all.extend(texts.into_iter().map(|text| Warning::new(WarningKind::VirtualAddress, text)));
+    all
 }
 
 /// netsplit cannot move an address, or change a name.
-pub(crate) fn not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<String> {
+pub(crate) fn not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<Unchecked> {
     let mut all = BTreeSet::new();
     for address in virtual_addresses(cluster, needs) {
         all.insert(format!(
@@ -48,7 +51,7 @@ pub(crate) fn not_checked(cluster: &KnownCluster, needs: &[Need]) -> Vec<String>
             }
         }
     }
-    all.into_iter().collect()
+    all.into_iter().map(|text| Unchecked::new(UncheckedKind::Following, text)).collect()
 }
 
 fn virtual_addresses(cluster: &KnownCluster, needs: &[Need]) -> BTreeSet<IpAddr> {
@@ -68,12 +71,16 @@ fn holders(cluster: &KnownCluster, address: IpAddr) -> Vec<&str> {
 }
 
 /// The address can be on a machine that the inventory lacks, or that netsplit could not enter.
-fn without_holder(cluster: &KnownCluster, needs: &[Need], address: IpAddr) -> Option<String> {
-    let answers = needs.iter().any(|need| need.finding.is_none() && cluster.leads_to(need, address));
+fn without_holder(cluster: &KnownCluster, needs: &[Need], address: IpAddr) -> Option<Warning> {
+    let tried: Vec<_> = needs.iter().filter(|need| cluster.leads_to(need, address)).collect();
     let are_all_seen =
         cluster.inventory.machines().iter().all(|machine| cluster.facts(&machine.name).is_some());
-    (are_all_seen && !answers)
-        .then(|| format!("No machine of the inventory holds the virtual address {address}."))
+    if !are_all_seen || tried.iter().any(|need| need.finding.is_none()) {
+        return None;
+    }
+    let is_dead = tried.iter().any(|need| need.is_closed());
+    let kind = if is_dead { WarningKind::VirtualAddress } else { WarningKind::HolderUnseen };
+    Some(Warning::new(kind, format!("No machine of the inventory holds the virtual address {address}.")))
 }
 
 fn at_a_standby(

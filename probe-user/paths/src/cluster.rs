@@ -149,6 +149,12 @@ impl KnownCluster {
         self.facts(node)?.postgres.as_ref()?.as_ref().ok()
     }
 
+    /// Returns whether a node's PostgreSQL has answered, and its Patroni if it has one.
+    pub(crate) fn has_seen_servers(&self, node: &str) -> bool {
+        let has_status = self.patroni(node).is_some_and(|patroni| patroni.status.is_some());
+        self.postgres(node).is_some() && (has_status || !self.has_any_patroni())
+    }
+
     pub(crate) fn node_started_at(&self, start_time: &str) -> Option<&str> {
         let mut nodes = self.inventory.nodes.iter().map(|node| node.name.as_str());
         nodes.find(|node| self.postgres(node).is_some_and(|postgres| postgres.start_time == start_time))

@@ -6,10 +6,14 @@ use serde::Serialize;
 use crate::{
     cluster::KnownCluster,
     need::Purpose,
-    result::{PathResult, PathState, PathsResult, Warning, WarningKind},
+    result::{PathResult, PathState, PathsResult},
     settings::Settings,
+    unchecked::{Unchecked, UncheckedKind},
+    warning::{Warning, WarningKind},
 };
-use netsplit_model::{cluster::StandbySection, document::in_a_row, paths::PatroniFacts, system::Word};
+use netsplit_model::{
+    cluster::StandbySection, consequence::Consequence, document::in_a_row, paths::PatroniFacts, system::Word,
+};
 
 /// What `netsplit paths` finds for a drill.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize)]
@@ -22,6 +26,16 @@ pub struct Drill {
     pub behind_bytes: Option<u64>,
     /// Whether the paths between the sites are open in both directions, and nothing else was found against a drill. `null` if that is unknown.
     pub could_work: Option<bool>,
+}
+
+impl Drill {
+    pub fn consequence(&self) -> Consequence {
+        match self.could_work {
+            Some(true) => Consequence::Note,
+            Some(false) => Consequence::Harm,
+            None => Consequence::Unknown,
+        }
+    }
 }
 
 /// One site. The `primary` of its settings is its leader, as far as that is known.
@@ -49,9 +63,9 @@ impl<'c> Side<'c> {
         Some(self.patroni()?.standby_section().is_some())
     }
 
-    /// Returns whether PostgreSQL was read on all its nodes.
+    /// Returns whether PostgreSQL and Patroni have answered on all its nodes.
     fn is_seen(&self) -> bool {
-        self.cluster.inventory.names().iter().all(|node| self.cluster.postgres(node).is_some())
+        self.cluster.inventory.names().iter().all(|node| self.cluster.has_seen_servers(node))
     }
 
     fn has(&self, machine: &str) -> bool {
@@ -90,7 +104,13 @@ fn from_to(primary: &Side<'_>, standby: &Side<'_>, result: &mut PathsResult) -> 
     obstacles.extend(stream.clone().and_then(Result::err));
 
     let states = states_of_paths(primary, standby, &result.paths);
-    let could_work = if !obstacles.is_empty() || states.iter().any(|state| state.is_closed()) {
+    // A run begins only on a healthy cluster.
+    let is_unhealthy = result
+        .warnings
+        .iter()
+        .any(|warning| matches!(warning.kind, WarningKind::Primary | WarningKind::Health));
+    let could_work = if is_unhealthy || !obstacles.is_empty() || states.iter().any(|state| state.is_closed())
+    {
         Some(false)
     } else if stream.is_some()
         && primary.is_seen()
@@ -108,7 +128,7 @@ fn from_to(primary: &Side<'_>, standby: &Side<'_>, result: &mut PathsResult) -> 
                 "whether the other site keeps enough WAL for site {}, which names no slot",
                 side.name
             );
-            result.not_checked.insert(0, unchecked);
+            result.not_checked.insert(0, Unchecked::new(UncheckedKind::KeptWal, unchecked));
         }
     }
     // The warning of the drill names the site.
@@ -134,19 +154,15 @@ fn states_of_paths(primary: &Side<'_>, standby: &Side<'_>, paths: &[PathResult])
     needed.map(|path| path.state).collect()
 }
 
-/// Returns what keeps a run from beginning.
+/// Returns what keeps a site from changing its role.
 fn of_nodes(site: &Side<'_>) -> Vec<String> {
     let mut obstacles = Vec::new();
     if site.cluster.patronis().any(|patroni| patroni.status.as_ref().is_some_and(|status| status.is_paused)) {
         obstacles.push(format!("Site {} is in maintenance mode: `patronictl resume` ends it.", site.name));
     }
     for node in site.cluster.inventory.names() {
-        let is_stuck = site.cluster.postgres(node).is_some_and(|it| !it.is_primary && !it.is_receiving);
-        if is_stuck && site.settings.primary.as_deref() != Some(node) {
-            obstacles.push(format!("{node} does not stream, so no run can begin."));
-        }
-        if site.cluster.patroni(node).is_some_and(|patroni| patroni.status.is_none()) {
-            obstacles.push(format!("Patroni on {node} does not answer, so no run can begin."));
+        if site.cluster.is_patroni_down(node) {
+            obstacles.push(format!("Patroni on {node} does not run, so no run can begin."));
         }
     }
     obstacles
@@ -216,7 +232,7 @@ fn plain(section: StandbySection) -> StandbySection {
     StandbySection { host, port: section.port.or(Some(5432)), ..section }
 }
 
-/// Returns the bytes that the standby leader has not replayed, or why it does not follow. `None` if that is unknown.
+/// Returns the bytes that the standby leader has not replayed, or why it cannot follow. `None` if that is unknown.
 fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>> {
     let (name, leader) = (standby.name, standby.settings.primary.as_ref()?);
     let (own, of_primary) =
@@ -230,16 +246,6 @@ fn behind(primary: &Side<'_>, standby: &Side<'_>) -> Option<Result<u64, String>>
     // It can stream from any node of the primary site.
     let mut sources =
         primary.cluster.inventory.nodes.iter().filter_map(|node| primary.cluster.postgres(&node.name));
-    if sources.clone().any(|source| source.standbys_beyond.contains(leader)) {
-        return Some(Err(format!(
-            "Site {name} has WAL that the primary has not written, so it cannot follow: rebuild it from a base backup."
-        )));
-    }
-    if !own.is_receiving {
-        return Some(Err(format!(
-            "The leader of site {name} does not stream, and no run begins without that."
-        )));
-    }
     let position = |side: &Side<'_>| side.patroni()?.status.as_ref()?.position;
     let by_positions = || {
         sources.find(|source| source.lags.contains_key(leader))?;

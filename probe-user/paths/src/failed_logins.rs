@@ -12,7 +12,7 @@ const CANNOT_LEAVE: [&str; 2] = ["gss", "sspi"];
 const PAM: &str = "pam";
 
 /// These methods can fail without a password.
-const WITHOUT_PASSWORD: [&str; 3] = ["peer", "ident", "cert"];
+pub(crate) const WITHOUT_PASSWORD: [&str; 3] = ["peer", "ident", "cert"];
 
 /// Gives a login without a password its key, or leaves it out if it would fail. netsplit then tries only the port.
 pub(crate) fn guard(cluster: &KnownCluster, need: &mut Need) {
@@ -104,7 +104,7 @@ fn rules(cluster: &KnownCluster, only: Option<&str>, user: &str) -> BTreeMap<Str
 }
 
 /// Returns the addresses from which a connection may come. `None` stands for the Unix socket.
-fn sources(cluster: &KnownCluster, from: &str, attempt: &Attempt) -> Vec<Option<IpAddr>> {
+pub(crate) fn sources(cluster: &KnownCluster, from: &str, attempt: &Attempt) -> Vec<Option<IpAddr>> {
     if attempt.to.is_socket() {
         return vec![None];
     }

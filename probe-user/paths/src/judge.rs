@@ -12,16 +12,18 @@ use crate::{
     cost::Costs,
     drill,
     finding::Finding,
+    health::health,
     logins::wrong_arrival,
     need::{Carries, Need, Purpose},
     poolers::{Poolers, working_logins},
-    remarks::{logins_not_checked, not_checked, warnings},
+    remarks::{isolated, logins_not_checked, not_checked},
     result::{Cause, PathResult, PathState, PathsResult},
     settings::Settings,
     takeover::takeover,
 };
 use netsplit_model::{
     cluster::Server,
+    consequence::Consequence,
     paths::{Handshake, MachineFacts, Outcome, Tried},
 };
 
@@ -42,6 +44,7 @@ pub fn judge(
     if let [one, other] = &sites[..] {
         drill::judge([one, other], &mut result);
     }
+    result.conclude(false);
     result
 }
 
@@ -76,8 +79,10 @@ fn judge_one(
             .push(need);
     }
     let costs = Costs { settings: &settings, needs: &needs };
-    let takeover = takeover(cluster, &settings, &needs);
-    let mut warnings = warnings(cluster, &settings, &needs);
+    let health = health(cluster, &settings);
+    let takeover = takeover(cluster, &settings, &needs, &health.unfit);
+    let mut warnings = health.warnings;
+    warnings.extend(isolated(cluster, &needs));
     warnings.extend(addresses::warnings(cluster, &settings, &needs));
     warnings.extend(takeover.iter().flat_map(|takeover| takeover.warnings.clone()));
     let poolers = Poolers { cluster, settings: &settings, needs: &needs, working: &working };
@@ -89,6 +94,7 @@ fn judge_one(
     PathsResult {
         schema: PathsResult::SCHEMA,
         cluster: cluster.inventory.name().to_owned(),
+        consequence: Consequence::Unknown,
         primary: settings.primary.clone(),
         paths: by_path.into_values().map(|needs| path(needs, &costs)).collect(),
         could_take_over: takeover.map(|takeover| takeover.able),
@@ -154,13 +160,13 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
         return Some(Finding::OnlyUdp);
     }
     Some(match &tried.outcome {
-        Outcome::Open => {
+        Outcome::Open | Outcome::AsksPassword => {
             if let (Purpose::VirtualAddress(address), Some(server)) = (need.purpose, server)
                 && !listens_at(server, address, need.port)
             {
                 return Some(Finding::ListensElsewhere(listeners(server, need.port)));
             }
-            return denial(cluster, settings, need, tried);
+            return denial(cluster, need, tried);
         }
         Outcome::Arrived(arrival) => return wrong_arrival(cluster, settings, need, arrival),
         Outcome::LoginFailed(words) => failed_login(cluster, need, tried, words),
@@ -175,6 +181,9 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
             Finding::NotListening { stopped: stopped(cluster, need) }
         }
         Outcome::Reset => return of_reset(cluster, need, tried.address),
+        Outcome::Silence if server.is_some_and(|facts| facts.congested_ports.contains(&need.port)) => {
+            Finding::Congested
+        }
         Outcome::Silence if server.is_some_and(|facts| !facts.listening.is_empty()) => Finding::Dropped,
         Outcome::Silence => Finding::Silent,
         Outcome::Rejected => Finding::Rejected,
@@ -190,9 +199,7 @@ fn of_address(cluster: &KnownCluster, settings: &Settings, need: &Need, tried: &
             address => Finding::ForeignAddress(address.map_or(host, |address| address.to_string())),
         },
         Outcome::Stalled => Finding::Stalled,
-        Outcome::LosesLargePackets => {
-            denial(cluster, settings, need, tried).unwrap_or(Finding::LargePacketsLost)
-        }
+        Outcome::LosesLargePackets => denial(cluster, need, tried).unwrap_or(Finding::LargePacketsLost),
         Outcome::Closed if is_whole_login && cluster.is_haproxy(&need.to, need.port) => {
             Finding::ClosedByProxy
         }

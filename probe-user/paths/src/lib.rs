@@ -12,6 +12,7 @@ mod cost;
 mod drill;
 mod failed_logins;
 mod finding;
+mod health;
 mod hops;
 mod in_a_run;
 mod judge;
@@ -26,6 +27,8 @@ mod store_peers;
 mod takeover;
 #[cfg(test)]
 mod tests;
+mod unchecked;
+mod warning;
 
 #[doc(hidden)]
 pub use {
@@ -36,6 +39,7 @@ pub use {
     list::needs,
     logins::{as_first_try, whole_logins},
     need::{Need, Purpose},
-    result::{Cause, PathResult, PathState, PathsResult, Warning, WarningKind},
-    takeover::takeover_in_words,
+    result::{Cause, PathResult, PathState, PathsResult},
+    unchecked::{Unchecked, UncheckedKind},
+    warning::{Warning, WarningKind},
 };

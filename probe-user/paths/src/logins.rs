@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     cluster::KnownCluster,
-    failed_logins::{earlier_failure, has_failed, key_at_server, key_of_password},
+    failed_logins::{earlier_failure, has_failed, key_at_server, key_of_password, sources},
     finding::Finding,
     hops::{Hop, all_hops, follow},
     need::{Carries, Need, Purpose},
@@ -26,6 +26,9 @@ pub(crate) fn with_logins(cluster: &KnownCluster, settings: &Settings, needs: &[
         if let Some(finding) = mistake_in_file(cluster, settings, need, &hop) {
             all.push(Need { login: Some(hop.login.in_hba()), ..need.not_tried(finding) });
         }
+        if let Some(finding) = refusal_in_file(cluster, need, &hop) {
+            all.push(need.not_tried(finding));
+        }
         let handshake = if cluster.is_postgres(&need.to, need.port) {
             Handshake::ClientLogin(hop.login.clone())
         } else if cluster.is_pooler(need) && hop.login.requires_tls() {
@@ -43,6 +46,18 @@ pub(crate) fn with_logins(cluster: &KnownCluster, settings: &Settings, needs: &[
         }
     }
     all
+}
+
+/// A proxy's host lacks the key of a client's certificate. So only the file shows whether `pg_hba.conf` refuses that login.
+fn refusal_in_file(cluster: &KnownCluster, need: &Need, hop: &Hop) -> Option<Finding> {
+    if !hop.lacks_key || !cluster.is_postgres(&need.to, need.port) {
+        return None;
+    }
+    let (lines, login) = (&cluster.postgres(&need.to)?.lines, hop.login.in_hba());
+    let sources = sources(cluster, &need.from, need.attempt.as_ref()?);
+    let first = *sources.first()?;
+    let is_refused = sources.iter().all(|source| login.is_refused(lines, *source));
+    is_refused.then_some(Finding::DeniedLocally(login, first))
 }
 
 /// Returns the logins of `--login`: one wherever a client's connection has opened. Those that reach today's primary come first.

@@ -7,8 +7,10 @@ use crate::{
     finding::Finding,
     hops::{Hop, all_hops},
     need::{Carries, Need, Purpose},
-    result::{Cause, PathState, Warning, WarningKind},
+    result::{Cause, PathState},
     settings::Settings,
+    unchecked::{Unchecked, UncheckedKind},
+    warning::{Warning, WarningKind},
 };
 use netsplit_model::{
     clients::Does,
@@ -167,14 +169,14 @@ impl<'p> Poolers<'p> {
         all.into_iter().map(|text| Warning::new(WarningKind::Pooler, text)).collect()
     }
 
-    pub(crate) fn not_checked(&self) -> Vec<String> {
+    pub(crate) fn not_checked(&self) -> Vec<Unchecked> {
         let mut all = Vec::new();
         let may_follow = self.leading_to_primary().may_follow;
         if let Some(primary) = self.settings.primary.as_ref().filter(|_| !may_follow.is_empty()) {
             let machines = in_a_row(may_follow, "and");
-            all.push(format!(
-                "whether the pooler on {machines} follows a failover; it leads to {primary} now"
-            ));
+            let text =
+                format!("whether the pooler on {machines} follows a failover; it leads to {primary} now");
+            all.push(Unchecked::new(UncheckedKind::Following, text));
         }
         let mut modes = BTreeSet::new();
         for need in
@@ -186,10 +188,13 @@ impl<'p> Poolers<'p> {
                 modes.extend(self.cluster.pooler_at(&need.from, entry).map(|pooler| pooler.tls));
             }
         }
+        // `--login` tries these through the pooler. A login that does not work there is a path that is not open.
+        let kind = UncheckedKind::Credentials;
         if modes.contains(&PoolerTls::Untried) {
-            all.push("pgbouncer's own login, whose certificate or default for TLS netsplit lacks".to_owned());
+            let text = "pgbouncer's own login, whose certificate or default for TLS netsplit lacks";
+            all.push(Unchecked::new(kind, text));
         } else if modes.contains(&PoolerTls::Verified) {
-            all.push("whether pgbouncer accepts PostgreSQL's certificate".to_owned());
+            all.push(Unchecked::new(kind, "whether pgbouncer accepts PostgreSQL's certificate"));
         }
         all
     }

@@ -3,7 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::{drill::Drill, need::Purpose};
+use crate::{drill::Drill, need::Purpose, unchecked::Unchecked, warning::Warning};
+use netsplit_model::consequence::Consequence;
 
 /// What `paths --format json` prints.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
@@ -12,6 +13,8 @@ pub struct PathsResult {
     pub schema: &'static str,
     /// The cluster's name.
     pub cluster: String,
+    /// The gravest consequence of all that was found. It gives the exit code.
+    pub consequence: Consequence,
     /// The node that is the primary. `null` if that is unknown.
     pub primary: Option<String>,
     /// Each connection that the cluster needs now, or would need under another leader.
@@ -25,53 +28,8 @@ pub struct PathsResult {
     #[schemars(with = "Vec<String>")]
     pub warnings: Vec<Warning>,
     /// What this cluster may need beyond these paths, and netsplit has not checked.
-    pub not_checked: Vec<String>,
-}
-
-#[derive(Clone, Debug, Serialize)]
-#[serde(transparent)]
-pub struct Warning {
-    #[serde(skip)]
-    pub kind: WarningKind,
-    pub text: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WarningKind {
-    Primary,
-    Isolated,
-    VirtualAddress,
-    Maintenance,
-    Watchdog,
-    Lag,
-    Timeline,
-    /// A pooler would keep clients from the next primary.
-    Pooler,
-    /// A standby could not take over for another reason.
-    Takeover,
-    Drill,
-}
-
-impl Warning {
-    pub fn new(kind: WarningKind, text: String) -> Self {
-        Self { kind, text }
-    }
-}
-
-impl WarningKind {
-    /// Each kind, with its label in the metrics.
-    pub const WORDS: [(Self, &str); 10] = [
-        (Self::Primary, "primary"),
-        (Self::Isolated, "isolated"),
-        (Self::VirtualAddress, "virtual-address"),
-        (Self::Maintenance, "maintenance"),
-        (Self::Watchdog, "watchdog"),
-        (Self::Lag, "lag"),
-        (Self::Timeline, "timeline"),
-        (Self::Pooler, "pooler"),
-        (Self::Takeover, "takeover"),
-        (Self::Drill, "drill"),
-    ];
+    #[schemars(with = "Vec<String>")]
+    pub not_checked: Vec<Unchecked>,
 }
 
 /// A connection from a machine to a machine's port.
@@ -106,7 +64,7 @@ pub struct PathResult {
 pub enum PathState {
     /// The connection works. For a port on which the node listens only in another role: packets reach the node.
     Open,
-    /// No answer came.
+    /// No connection opened, large packets are lost, or the system reports its link as down.
     TimedOut,
     /// A firewall refused the connection, or no server listens.
     Refused,
@@ -114,7 +72,7 @@ pub enum PathState {
     Unreachable,
     /// `pg_hba.conf`, another list of a server, or TLS refuses the client.
     Denied,
-    /// netsplit could not try the connection, or the attempt shows nothing.
+    /// netsplit could not try the connection, or the attempt shows nothing, as with a server that is silent.
     Unknown,
 }
 
@@ -136,8 +94,16 @@ impl PathState {
     pub const ALL: [Self; 6] =
         [Self::Open, Self::TimedOut, Self::Refused, Self::Unreachable, Self::Denied, Self::Unknown];
 
+    pub fn consequence(self) -> Consequence {
+        match self {
+            Self::Open => Consequence::Note,
+            Self::Unknown => Consequence::Unknown,
+            Self::TimedOut | Self::Refused | Self::Unreachable | Self::Denied => Consequence::Harm,
+        }
+    }
+
     pub fn is_closed(self) -> bool {
-        !matches!(self, Self::Open | Self::Unknown)
+        self.consequence() == Consequence::Harm
     }
 
     pub fn word(self) -> &'static str {
@@ -179,6 +145,18 @@ impl PathsResult {
 }
 
 impl PathsResult {
+    /// Sets the consequence by all that was found. With `is_strict`, each warning is harm.
+    pub fn conclude(&mut self, is_strict: bool) {
+        let mut all: Vec<_> = self.paths.iter().map(|path| path.state.consequence()).collect();
+        all.extend(self.warnings.iter().map(|warning| warning.kind.consequence()));
+        all.extend(self.not_checked.iter().map(|unchecked| unchecked.kind.consequence()));
+        all.extend(self.drill.as_ref().map(Drill::consequence));
+        if is_strict && !self.warnings.is_empty() {
+            all.push(Consequence::Harm);
+        }
+        self.consequence = all.into_iter().max().unwrap_or(Consequence::Note);
+    }
+
     /// Adds the result of one site of a pair.
     pub(crate) fn add_site(&mut self, site: Self) {
         if site.primary.is_some() && site.primary == self.primary {

@@ -1,13 +1,14 @@
-//! Says which standbys could take over now, by the answers of their Patroni.
+//! Says which standbys could take over now, by their health and the answers of their Patroni.
+
+use std::collections::BTreeSet;
 
 use crate::{
     cluster::KnownCluster,
     need::{Need, Purpose},
-    result::{Warning, WarningKind},
     settings::Settings,
+    warning::{Warning, WarningKind},
 };
 use netsplit_model::{
-    document::in_a_row,
     paths::NodeStatus,
     takeover::{Condition, Quorum},
 };
@@ -34,6 +35,8 @@ enum Unmet {
     OldTimeline(u64),
     TimelineUnknown,
     TooFewVotes,
+    Unhealthy,
+    HealthUnseen,
 }
 
 struct Race<'c> {
@@ -41,46 +44,48 @@ struct Race<'c> {
     settings: &'c Settings,
     needs: &'c [Need],
     primary: &'c str,
+    unfit: &'c BTreeSet<String>,
 }
 
-/// Returns `None` without Patroni, or without a single primary.
-pub(crate) fn takeover(cluster: &KnownCluster, settings: &Settings, needs: &[Need]) -> Option<Takeover> {
+/// Returns `None` without Patroni, or without a single primary. `unfit` has the nodes that are not healthy.
+pub(crate) fn takeover(
+    cluster: &KnownCluster,
+    settings: &Settings,
+    needs: &[Need],
+    unfit: &BTreeSet<String>,
+) -> Option<Takeover> {
     let primary = settings.primary.as_deref().filter(|_| cluster.has_patroni())?;
-    let race = Race { cluster, settings, needs, primary };
-    let mut takeover = Takeover { able: Vec::new(), warnings: Vec::new() };
-    let mut by_design = Vec::new();
-    let mut is_paused = false;
+    let race = Race { cluster, settings, needs, primary, unfit };
+    let mut able = Vec::new();
+    let mut unable = Vec::new();
     for node in race.standbys() {
         match race.check_all(node) {
-            Ok(()) => {
-                takeover.able.push(node.clone());
-                takeover.warnings.extend(race.loss_of_wal(node));
-                takeover.warnings.extend(race.without_writes(node));
-            }
-            Err(Unmet::Maintenance) => is_paused = true,
-            Err(Unmet::StoreUnhealthy) => {}
-            Err(unmet @ (Unmet::Tagged | Unmet::NotSynchronous)) => by_design.push(unmet.warning(node)),
-            Err(unmet) => takeover.warnings.push(unmet.warning(node)),
+            Ok(()) => able.push(node.clone()),
+            Err(unmet) => unable.push((node, unmet)),
         }
     }
-    if is_paused {
-        takeover.warnings.insert(0, Unmet::Maintenance.warning(primary));
+
+    let mut warnings = Vec::new();
+    if unable.iter().any(|(_, unmet)| *unmet == Unmet::Maintenance) {
+        let text = "Maintenance mode is on, in which no standby takes over. `patronictl resume` ends it.";
+        warnings.push(Warning::new(WarningKind::Maintenance, text.to_owned()));
     }
-    if takeover.able.is_empty() {
-        takeover.warnings.extend(by_design);
+    warnings.extend(race.without_store());
+    if able.is_empty() && warnings.is_empty() && !unable.iter().any(|(_, unmet)| unmet.is_unseen()) {
+        warnings.extend(race.without_successor());
     }
-    takeover.warnings.extend(race.without_writes(primary));
-    takeover.warnings.extend(race.without_store());
-    if !takeover.able.is_empty() {
-        takeover.warnings.extend(race.loss_of_quorum());
-        takeover.warnings.extend(race.without_synchronous_standby());
+    for (node, unmet) in unable {
+        warnings.extend(unmet.warning(node));
     }
-    if race.standbys().next().is_none() && !cluster.is_a_site() {
-        takeover
-            .warnings
-            .push(Warning::new(WarningKind::Takeover, "The inventory has no standby.".to_owned()));
+    if !able.is_empty() {
+        warnings.retain(|warning| warning.kind != WarningKind::Barred);
+        warnings.extend(race.loss_of_quorum());
+        warnings.extend(race.without_synchronous_standby());
     }
-    Some(takeover)
+    for node in able.iter().map(String::as_str).chain([primary]) {
+        warnings.extend(race.without_writes(node));
+    }
+    Some(Takeover { able, warnings })
 }
 
 impl Race<'_> {
@@ -106,7 +111,14 @@ impl Race<'_> {
                 Err(unmet) => return Err(unmet),
             }
         }
-        result
+        if self.unfit.contains(node) {
+            return Err(Unmet::Unhealthy);
+        }
+        result?;
+        if self.cluster.postgres(node).is_none() {
+            return Err(Unmet::HealthUnseen);
+        }
+        Ok(())
     }
 
     fn check(&self, node: &str, condition: Condition) -> Result<(), Unmet> {
@@ -272,47 +284,42 @@ impl Race<'_> {
         (is_strict && self.standbys().count() == 1).then(|| Warning::new(WarningKind::Takeover, text))
     }
 
-    /// Finds a standby that Patroni would promote although it no longer gets the primary's WAL.
-    fn loss_of_wal(&self, node: &str) -> Option<Warning> {
-        let timelines = self.timeline(node).zip(self.timeline(self.primary));
-        if let Some((own, newest)) = timelines.filter(|(own, newest)| own < newest) {
-            let text = format!("{node} is on the old timeline {own}, and {} on {newest}.", self.primary);
-            return Some(Warning::new(WarningKind::Timeline, text));
-        }
-        let should_stream = !self.settings.setup.nostream.contains(node);
-        (should_stream && !self.cluster.postgres(node)?.is_receiving)
-            .then(|| Warning::new(WarningKind::Lag, format!("{node} does not stream.")))
+    /// A site of a pair needs no standby of its own.
+    fn without_successor(&self) -> Option<Warning> {
+        let text = match self.standbys().next() {
+            Some(_) => format!("No standby could take over from {}.", self.primary),
+            None if self.cluster.is_a_site() => return None,
+            None => "The inventory has no standby.".to_owned(),
+        };
+        Some(Warning::new(WarningKind::Takeover, text))
     }
 }
 
 impl Unmet {
-    fn warning(self, node: &str) -> Warning {
+    fn is_unseen(self) -> bool {
+        matches!(self, Self::NoAnswer | Self::TimelineUnknown | Self::HealthUnseen)
+    }
+
+    /// Returns `None` if another warning names the reason.
+    fn warning(self, node: &str) -> Option<Warning> {
         let cannot = |kind, why: &str| Warning::new(kind, format!("{node} could not take over: {why}."));
-        match self {
+        let unknown = |kind, why: &str| {
+            Warning::new(kind, format!("netsplit does not know whether {node} could take over: {why}."))
+        };
+        Some(match self {
+            Self::StoreUnhealthy | Self::Maintenance | Self::Unhealthy | Self::HealthUnseen => return None,
             Self::PatroniDown => cannot(WarningKind::Takeover, "its Patroni does not run"),
-            Self::NoAnswer => Warning::new(
-                WarningKind::Takeover,
-                format!(
-                    "netsplit does not know whether {node} could take over: it has no answer of that Patroni."
-                ),
-            ),
+            Self::NoAnswer => unknown(WarningKind::TakeoverUnseen, "it has no answer of that Patroni"),
             Self::PostgresDown => {
                 cannot(WarningKind::Takeover, "Patroni does not see its PostgreSQL running")
             }
-            Self::NoStore | Self::StoreUnhealthy => {
-                cannot(WarningKind::Takeover, "it does not reach the DCS")
-            }
-            Self::Maintenance => Warning::new(
-                WarningKind::Maintenance,
-                "Maintenance mode is on, in which no standby takes over. `patronictl resume` ends it."
-                    .to_owned(),
-            ),
-            Self::Tagged => cannot(WarningKind::Takeover, "a tag forbids its promotion"),
+            Self::NoStore => cannot(WarningKind::Takeover, "it does not reach the DCS"),
+            Self::Tagged => cannot(WarningKind::Barred, "a tag forbids its promotion"),
             Self::NoWatchdog => {
                 cannot(WarningKind::Watchdog, "Patroni requires a watchdog, and cannot use it")
             }
             Self::NotSynchronous => {
-                cannot(WarningKind::Takeover, "`synchronous_mode` is on, and it is not synchronous")
+                cannot(WarningKind::Barred, "`synchronous_mode` is on, and it is not synchronous")
             }
             Self::Lag(bytes) => cannot(
                 WarningKind::Lag,
@@ -325,23 +332,12 @@ impl Unmet {
                 WarningKind::Timeline,
                 &format!("it is on the old timeline {own}, and `check_timeline` is on"),
             ),
-            Self::TimelineUnknown => Warning::new(
-                WarningKind::Timeline,
-                format!(
-                    "netsplit does not know whether {node} could take over: `check_timeline` is on, and a timeline is unknown."
-                ),
-            ),
+            Self::TimelineUnknown => {
+                unknown(WarningKind::TimelineUnseen, "`check_timeline` is on, and a timeline is unknown")
+            }
             Self::TooFewVotes => {
                 cannot(WarningKind::Takeover, "with quorum commit, it would get too few votes")
             }
-        }
+        })
     }
-}
-
-/// Returns the line that follows the paths.
-pub fn takeover_in_words(able: &[String]) -> String {
-    if able.is_empty() {
-        return "No standby is seen to be ready to take over.".to_owned();
-    }
-    format!("{} could take over now. Only a failover proves the rest.", in_a_row(able, "or"))
 }

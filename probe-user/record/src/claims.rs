@@ -19,7 +19,8 @@ pub struct Claims {
 }
 
 impl Claims {
-    pub(crate) fn take(&mut self, node: &str, role: &NodeRole) {
+    /// Takes what a node says of its role.
+    pub fn take(&mut self, node: &str, role: &NodeRole) {
         let known = self.promoted.iter().position(|(name, _)| name == node);
         match (role, known) {
             // An old leader that returns has not won an election, so it keeps its place.

@@ -11,7 +11,8 @@ use crate::{
     exposition::count,
     prometheus::{Exposition, Labels},
 };
-use netsplit_paths::{Cause, Drill, PathResult, PathState, PathsResult, WarningKind, takeover_in_words};
+use netsplit_model::{consequence::Consequence, document::in_a_row};
+use netsplit_paths::{Cause, Drill, PathResult, PathState, PathsResult, WarningKind};
 
 /// The most rows of the matrix. A larger cluster gets only the list.
 const MOST_MACHINES: usize = 14;
@@ -29,30 +30,73 @@ pub fn terminal(result: &PathsResult, is_whole: bool, width: u16, paint: Paint) 
 
 /// The summary has at most `most_findings` of each kind, and a matrix that fits `width`.
 fn document(result: &PathsResult, most_findings: usize, width: u16) -> Document {
-    let mut warnings = Table::new("Warnings", ["", ""]).in_lines();
-    for warning in &result.warnings {
-        warnings.add(["Warning:", &warning.text].map(|words| Text::from(words).tone(Tone::Bad)));
-    }
-    let mut summary = vec![Block::Table(warnings)];
     let (closed, unknown, all) = (result.closed(), result.unknown(), result.paths.len());
-    for (paths, word, tone) in [(&closed, "closed", Tone::Bad), (&unknown, "unknown", Tone::Change)] {
-        if !paths.is_empty() {
-            summary.push(answer(Text::from(share(paths.len(), all, word) + ".").tone(tone), tone));
-            summary.extend(findings(result, paths, most_findings));
-        }
+    let mut summary = Vec::new();
+    // The first sentence says what has decided the exit code.
+    let harms = warnings(result, Consequence::Harm);
+    let doubts = doubts(result);
+    let is_drill_unknown =
+        result.drill.as_ref().is_some_and(|drill| drill.consequence() == Consequence::Unknown);
+    if !harms.is_empty() {
+        summary.push(toned("The cluster is not ready for a failover.", Tone::Bad));
+        summary.push(labelled("Warning:", harms, Tone::Bad));
+    } else if closed.is_empty() && result.consequence == Consequence::Harm {
+        summary.push(toned("There is a warning, which `--strict` does not accept.", Tone::Bad));
+    }
+    if !closed.is_empty() {
+        summary.push(toned(&(share(closed.len(), all, "closed") + "."), Tone::Bad));
+        summary.extend(findings(result, &closed, most_findings));
+    }
+    if !unknown.is_empty() {
+        summary.push(toned(&(share(unknown.len(), all, "unknown") + "."), Tone::Change));
+        summary.extend(findings(result, &unknown, most_findings));
+    }
+    if !doubts.is_empty() || is_drill_unknown && summary.is_empty() {
+        summary.push(toned("netsplit could not see all that a failover needs.", Tone::Change));
+        summary.push(labelled("Unknown:", doubts, Tone::Change));
     }
     if closed.is_empty() && unknown.is_empty() {
-        let tone = Tone::Good.with_warning(!result.warnings.is_empty());
-        summary.push(answer(Text::from(format!("All {all} paths are open.")).tone(tone), tone));
+        let has_remark = !result.warnings.is_empty() || result.consequence != Consequence::Note;
+        summary.push(toned(&format!("All {all} paths are open."), Tone::Good.with_warning(has_remark)));
     }
-    if let Some(able) = &result.could_take_over {
-        summary.push(answer(takeover_in_words(able).into(), Tone::Step));
+    if let Some(able) = result.could_take_over.as_ref().filter(|able| !able.is_empty()) {
+        let words = format!("{} could take over now. Only a failover proves the rest.", in_a_row(able, "or"));
+        summary.push(answer(words.into(), Tone::Step));
     }
+    summary.push(labelled("Warning:", warnings(result, Consequence::Note), Tone::Change));
     summary.extend(result.drill.as_ref().map(drill));
     summary.extend(matrix_within(result, width));
     summary.push(not_checked(result));
     let sections = vec![Section::new("paths", "All paths", vec![all_paths(result)])];
     Document { summary, sections, ..Document::default() }
+}
+
+fn warnings(result: &PathsResult, consequence: Consequence) -> Vec<String> {
+    let meant = result.warnings.iter().filter(|warning| warning.kind.consequence() == consequence);
+    meant.map(|warning| warning.text.clone()).collect()
+}
+
+/// Returns what netsplit could not see, and is no path.
+fn doubts(result: &PathsResult) -> Vec<String> {
+    let mut all = warnings(result, Consequence::Unknown);
+    for unchecked in &result.not_checked {
+        if unchecked.kind.consequence() == Consequence::Unknown {
+            all.push(format!("netsplit has not checked {}.", unchecked.text));
+        }
+    }
+    all
+}
+
+fn labelled(label: &str, sentences: Vec<String>, tone: Tone) -> Block {
+    let mut table = Table::new("Warnings", ["", ""]).listed();
+    for sentence in sentences {
+        table.add([Text::from(label).tone(tone), Text::from(sentence).tone(tone)]);
+    }
+    Block::Table(table)
+}
+
+fn toned(sentence: &str, tone: Tone) -> Block {
+    answer(Text::from(sentence).tone(tone), tone)
 }
 
 fn drill(drill: &Drill) -> Block {
@@ -75,8 +119,10 @@ fn answer(sentence: Text, tone: Tone) -> Block {
 
 fn not_checked(result: &PathsResult) -> Block {
     let mut table = Table::new("Not checked", ["", ""]).in_lines();
-    for (index, what) in result.not_checked.iter().enumerate() {
-        table.add([if index == 0 { "Not checked:" } else { "" }, what]);
+    let notes =
+        result.not_checked.iter().filter(|unchecked| unchecked.kind.consequence() == Consequence::Note);
+    for (index, unchecked) in notes.enumerate() {
+        table.add([if index == 0 { "Not checked:" } else { "" }, &unchecked.text]);
     }
     Block::Table(table)
 }
@@ -99,10 +145,20 @@ pub fn in_a_line(result: &PathsResult) -> String {
             parts.push(format!("{}{lead} {}", share(paths.len(), all, word), name(first)));
         }
     }
-    if parts.is_empty() {
-        return format!("all {all} paths are open; `netsplit paths` names what it has not checked");
+    if !parts.is_empty() {
+        return parts.join("; ");
     }
-    parts.join("; ")
+    match result.consequence {
+        Consequence::Note => {
+            format!("all {all} paths are open; `netsplit paths` names what it has not checked")
+        }
+        Consequence::Unknown => {
+            format!("netsplit could not see all that a failover needs, although all {all} paths are open")
+        }
+        Consequence::Harm | Consequence::Invalid => {
+            format!("the cluster is not ready for a failover, although all {all} paths are open")
+        }
+    }
 }
 
 fn share(some: usize, all: usize, word: &str) -> String {
@@ -260,6 +316,12 @@ pub fn exposition(result: &PathsResult) -> Exposition {
     }
     let mut out = Exposition::default();
     out.gauge(
+        "paths_ready",
+        None,
+        "1 if netsplit has seen all that a failover needs, and it is good. The exit code is then 0.",
+        [(vec![cluster()], f64::from(result.consequence == Consequence::Note))],
+    );
+    out.gauge(
         "paths",
         None,
         "The connections that the cluster needs under any leader, by their state.",
@@ -272,9 +334,9 @@ pub fn exposition(result: &PathsResult) -> Exposition {
         "1 if a new connection works, and 0 if the path is closed. An unknown path has no sample.",
         known.map(|path| (of_path(path), f64::from(path.state == PathState::Open))),
     );
-    let warnings = WarningKind::WORDS.map(|(kind, word)| {
-        let of_kind = result.warnings.iter().filter(|warning| warning.kind == kind);
-        (vec![cluster(), ("kind", word.to_owned())], count(of_kind.count()))
+    let warnings = WarningKind::LABELS.map(|label| {
+        let of_kind = result.warnings.iter().filter(|warning| warning.kind.label() == label);
+        (vec![cluster(), ("kind", label.to_owned())], count(of_kind.count()))
     });
     out.gauge(
         "paths_warnings",

@@ -34,8 +34,8 @@ const SSH_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Find closed ports that would break a failover; safe on production.
 ///
-/// Tries each connection that the cluster needs under any leader, from the machine that would open it, and says what each closed one will cost. It asks PostgreSQL whether it admits each login, and says which standbys could take over now. It is made for production: it cuts nothing, writes nothing to the database, and sends no password on these connections without `--login`. With `-v`, it lists every
-/// path. Exits with 1 if a path is closed, else with 3 if one is unknown.
+/// Tries each connection that the cluster needs under any leader, from the machine that would open it, and says what each closed one will cost. It asks PostgreSQL whether it admits each login, compares Patroni's passwords with those of the roles, and says whether the cluster is healthy, and which standbys could take over now. It is made for production: it cuts nothing, writes nothing to the database, and sends no password on these connections without `--login`. With `-v`, it lists every
+/// path. Exits with 1 if a path is closed or something else would break a failover, else with 3 if netsplit could not see all of it.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit paths --cluster inventory.toml
@@ -48,7 +48,7 @@ pub(super) struct Args {
     /// Log in with the client's password at each node's pooler or PostgreSQL; it writes nothing
     #[arg(long)]
     login: bool,
-    /// Also exit with 1 if there is a warning, such as of maintenance mode
+    /// Exit with 1 for each warning, also if one standby lags while another could take over
     #[arg(long)]
     strict: bool,
     /// Do not ask before adding an ephemeral container to a pod
@@ -94,19 +94,14 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         return Ok(ExitCode::Interrupted);
     }
     let (agent, away) = reachable_within(Some(SSH_TIMEOUT), &hosts, &inventory, &EventSink::discard());
-    let result = check(cluster, &*agent, &away);
+    let mut result = check(cluster, &*agent, &away);
+    result.conclude(args.strict);
     match args.format {
         Format::Table => print_wide_summary(|paint| terminal(&result, verbose > 0, width(), paint))?,
         Format::Json => print_json(&result)?,
         Format::Prometheus => print(&exposition(&result).text(Dialect::Prometheus).into_diagnostic()?)?,
     }
-    Ok(if !result.closed().is_empty() || args.strict && !result.warnings.is_empty() {
-        ExitCode::ExpectationFailed
-    } else if result.unknown().is_empty() {
-        ExitCode::Success
-    } else {
-        ExitCode::HostCannot
-    })
+    Ok(ExitCode::of_findings([result.consequence]))
 }
 
 /// Asks the operator if a pod has no container of netsplit yet.

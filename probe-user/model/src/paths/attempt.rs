@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::{ClientLogin, Endpoint, HbaLogin, LoginKey, Password};
 use netsplit_core::cluster::Server;
 
+/// How long a server may take for an answer. A busy server can be silent for several seconds.
+pub const PATIENCE: Duration = Duration::from_secs(10);
+
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Attempt {
     pub to: Endpoint,
@@ -19,6 +22,8 @@ pub struct Attempt {
     pub handshake: Handshake,
     /// How long the agent waits first, so that a server does not get all connections at one moment.
     pub delay: Duration,
+    /// How long the agent waits for the answer on a connection that has opened.
+    pub patience: Duration,
     /// The key under which the agent notes the login if that fails.
     pub note: Option<LoginKey>,
     /// Whether a login without an answer counts as failed. `auth_delay` holds a refusal back, and a pooler lets a client wait while its
@@ -70,6 +75,8 @@ pub struct Tried {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Open,
+    /// The server has asked a login of Patroni for its password, and netsplit has left.
+    AsksPassword,
     Arrived(Arrival),
     /// No SYN got an answer.
     Silence,
@@ -82,7 +89,7 @@ pub enum Outcome {
     Unresolved,
     /// The address is not among the allowed ones, so nothing was sent.
     NotAllowed,
-    /// The connection opened, but the request got no answer.
+    /// The connection opened, but the request got no answer in time.
     Stalled,
     /// Only a request of several full packets got no answer.
     LosesLargePackets,
@@ -125,6 +132,7 @@ impl Attempt {
             program: None,
             handshake,
             delay: Duration::ZERO,
+            patience: PATIENCE,
             note: None,
             may_fail_slowly: false,
         }

@@ -5,18 +5,22 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use netsplit_core::cluster::{StandbySection, replayed_hosts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{ClientRoute, Endpoint, FailedLogin, Fingerprint, HbaLine, HbaLogin, Pooler};
-use netsplit_core::cluster::{HaproxyConfig, Server, Store};
+use netsplit_core::{
+    cluster::{HaproxyConfig, Server, StandbySection, Store, replayed_hosts},
+    events::{ClusterView, Standbys, TimelineHistory},
+};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MachineFacts {
     pub addresses: Vec<IpAddr>,
     /// The TCP sockets that listen.
     pub listening: Vec<SocketAddr>,
+    /// The ports at which connections pile up, because their server does not take them.
+    pub congested_ports: Vec<u16>,
     pub udp_ports: Vec<u16>,
     /// On a node of a system with `links`: what that command has printed, or why it has failed.
     pub links: Option<Result<String, String>>,
@@ -50,6 +54,8 @@ pub struct PatroniFacts {
     pub status: Option<NodeStatus>,
     /// All members as the store lists them. Only the leader is asked for them.
     pub members: BTreeMap<String, Member>,
+    /// Their roles and states, from the same answer.
+    pub list: Option<ClusterView>,
     /// The keys of the dynamic configuration on which paths depend, if it could be read.
     pub dynamic: Option<Map<String, Value>>,
     pub replication: Option<HbaLogin>,
@@ -59,18 +65,49 @@ pub struct PatroniFacts {
     pub for_slots: Option<HbaLogin>,
     /// Its logins to its own PostgreSQL.
     pub local_logins: Vec<LocalLogin>,
-    /// The passwords of its users of PostgreSQL, by their names.
-    pub passwords: BTreeMap<String, Fingerprint>,
+    /// The name and the password of each user that has a password in the configuration.
+    pub passwords: BTreeMap<PatroniUser, Fingerprint>,
     /// Whether it starts a program when the node's role changes.
     pub has_callback: bool,
     pub rest: RestAccess,
     pub store: StoreClient,
 }
 
+/// A user with which Patroni logs in to another node's PostgreSQL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum PatroniUser {
+    Replication,
+    /// The user for `pg_rewind`, or else the superuser. It also copies logical slots.
+    Rewind,
+}
+
+impl PatroniUser {
+    pub const ALL: [Self; 2] = [Self::Replication, Self::Rewind];
+
+    pub fn making(login: &HbaLogin) -> Self {
+        if login.database.is_none() { Self::Replication } else { Self::Rewind }
+    }
+}
+
+/// Whether a password in Patroni's configuration fits the verifier of its role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PasswordMatch {
+    Right,
+    Wrong,
+}
+
 /// The key of [`PatroniFacts::dynamic`] with the permanent physical slots that the cluster has as a primary one.
 pub const PRIMARY_SLOTS: &str = "slots_of_a_primary";
 
 impl PatroniFacts {
+    /// Returns the login that it makes as this user, if it makes one.
+    pub fn login_of(&self, user: PatroniUser) -> Option<&HbaLogin> {
+        match user {
+            PatroniUser::Replication => self.replication.as_ref(),
+            PatroniUser::Rewind => self.rewind.as_ref().or(self.for_slots.as_ref()),
+        }
+    }
+
     /// Returns the names in [`PRIMARY_SLOTS`], if the dynamic configuration is known.
     pub fn slots_of_a_primary(&self) -> Option<Vec<&str>> {
         Some(
@@ -172,14 +209,15 @@ pub struct PostgresFacts {
     pub is_read_only: bool,
     /// Whether it streams from another server.
     pub is_receiving: bool,
+    /// What the check of health needs. The observers' own query reads it.
+    #[serde(default)]
+    pub wal: WalFacts,
     /// The bytes of WAL that each of its standbys lacks.
     pub lags: BTreeMap<String, u64>,
     /// The bytes of WAL that it has received as a standby, and not replayed.
     pub not_replayed: u64,
     pub physical_slots: Vec<String>,
     pub system_identifier: String,
-    /// Its standbys that have WAL which it lacks.
-    pub standbys_beyond: Vec<String>,
     /// The valid lines of `pg_hba.conf`, as it is on the disk.
     pub lines: Vec<HbaLine>,
     /// The first line with which PostgreSQL would not start, in words.
@@ -201,8 +239,24 @@ pub struct PostgresFacts {
     /// Those that lack a right that `pg_rewind` needs in the database `postgres`.
     pub without_rewind: Vec<String>,
     pub without_password: Vec<String>,
+    /// Those whose password is past its `VALID UNTIL`. That does not stop a login without a password.
+    pub expired: Vec<String>,
     /// Those whose password is stored for MD5, which SCRAM cannot check.
     pub with_md5: Vec<String>,
+    /// How the passwords of this node's Patroni fit this server's roles. A user is missing if netsplit could not compare them.
+    #[serde(default)]
+    pub passwords: BTreeMap<PatroniUser, PasswordMatch>,
+}
+
+/// Which WAL a PostgreSQL has, and who streams it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct WalFacts {
+    pub timeline: u32,
+    /// `None` on timeline 1, and if the file cannot be read.
+    pub history: Option<TimelineHistory>,
+    pub standbys: Standbys,
+    /// Whether it has replayed more WAL than the server from which it streams has.
+    pub is_ahead_of_source: bool,
 }
 
 /// What the running `HAProxy` says of its health checks.

@@ -12,6 +12,8 @@ pub struct ClientRoute {
     pub hosts: Vec<Endpoint>,
     /// Whether `target_session_attrs` lets the client look for the primary among its hosts.
     pub looks_for_primary: bool,
+    /// Whether the connection string names a user. If not, the inventory does not say how the applications log in.
+    pub names_user: bool,
     /// The login at each of the hosts, or why netsplit cannot try it.
     pub logins: Result<Vec<HostLogin>, String>,
     /// Why the client does not use its password file.

@@ -7,11 +7,12 @@ mod hba;
 mod login;
 mod note;
 
-pub use attempt::{Arrival, Attempt, Credentials, Handshake, Outcome, Tried};
+pub use attempt::{Arrival, Attempt, Credentials, Handshake, Outcome, PATIENCE, Tried};
 pub use endpoint::Endpoint;
 pub use facts::{
     CheckAnswer, ClientCertificate, LocalLogin, MachineFacts, Member, NodeStatus, PRIMARY_SLOTS,
-    PatroniFacts, PostgresFacts, ProxyChecks, RestAccess, ServerCheck, StoreClient, StoreMember,
+    PasswordMatch, PatroniFacts, PatroniUser, PostgresFacts, ProxyChecks, RestAccess, ServerCheck,
+    StoreClient, StoreMember, WalFacts,
 };
 pub use hba::{HbaLine, HbaLogin};
 pub use login::{ClientLogin, ClientRoute, HostLogin, Password, PooledDatabase, Pooler, PoolerTls, Trust};

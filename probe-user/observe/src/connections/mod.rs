@@ -24,7 +24,7 @@ use netsplit_model::{
 #[doc(hidden)]
 pub use packets::Capture;
 #[doc(hidden)]
-pub use sockets::{listening, listening_beside, udp_ports};
+pub use sockets::{congested_ports, listening, listening_beside, udp_ports};
 
 /// The first packet of a connection, or any datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

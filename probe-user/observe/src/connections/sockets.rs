@@ -12,6 +12,9 @@ const ESTABLISHED: &str = "01";
 const UNCONNECTED: &str = "07";
 const LISTEN: &str = "0A";
 
+/// The queue of Python's HTTP server, and so of Patroni. The table does not show a socket's own limit.
+const SHORT_QUEUE: u32 = 5;
+
 /// Returns the established connections in the namespace of the calling thread.
 pub(super) fn established() -> io::Result<Vec<Opening>> {
     Ok(openings(&table(THIS_THREAD, "tcp")?))
@@ -20,6 +23,23 @@ pub(super) fn established() -> io::Result<Vec<Opening>> {
 /// Returns the TCP sockets that listen there.
 pub fn listening() -> io::Result<Vec<SocketAddr>> {
     Ok(in_state(&table(THIS_THREAD, "tcp")?, LISTEN).map(|(own, _)| own).collect())
+}
+
+/// Returns the TCP ports there at which connections pile up. The kernel drops each SYN while the queue of a port is full.
+pub fn congested_ports() -> io::Result<Vec<u16>> {
+    Ok(table(THIS_THREAD, "tcp")?.lines().filter_map(congested_port).collect())
+}
+
+/// For a socket that listens, `rx_queue` counts the connections that its server has not accepted yet.
+fn congested_port(line: &str) -> Option<u16> {
+    let [_, own, _, LISTEN, queues, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    let waiting = u32::from_str_radix(queues.split_once(':')?.1, 16).ok()?;
+    if waiting < SHORT_QUEUE {
+        return None;
+    }
+    Some(address(own)?.port())
 }
 
 /// Returns the ports of the UDP sockets there that take datagrams from everyone.
@@ -92,5 +112,15 @@ mod tests {
         let expected = Opening { transport: Transport::Tcp, from, to };
         assert_eq!(own().collect::<std::collections::HashSet<_>>(), [expected].into());
         drop(client);
+    }
+
+    #[test]
+    fn a_port_is_congested_until_its_server_takes_the_connections() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let to = listener.local_addr().unwrap();
+        let _clients: Vec<_> = (0..=SHORT_QUEUE).map(|_| TcpStream::connect(to).unwrap()).collect();
+        assert!(congested_ports().unwrap().contains(&to.port()));
+        assert_eq!(listener.incoming().take(2).flatten().count(), 2);
+        assert!(!congested_ports().unwrap().contains(&to.port()));
     }
 }

@@ -15,7 +15,10 @@ pub(crate) enum Finding {
     Dropped,
     /// No answer came from a machine that netsplit has not seen alive.
     Silent,
+    /// The connection has opened, and its server is silent.
     Stalled,
+    /// No answer came from a port at which connections pile up.
+    Congested,
     Rejected,
     /// A RST came, although the server listens.
     ResetOnTheWay,
@@ -89,10 +92,12 @@ pub(crate) enum Finding {
     DeniedLocally(HbaLogin, Option<IpAddr>),
     InvalidHba(String),
     NoRight(HbaLogin),
-    OtherPassword {
-        user: String,
-        than: String,
-    },
+    /// Patroni's password for this role does not fit the role's verifier.
+    WrongPassword(String),
+    PasswordExpired(String),
+    /// Patroni's configuration has no password for this role. libpq can still find one.
+    PasswordElsewhere(String),
+    PasswordNotCompared(String),
     OtherRestLogin,
     NoLineForClients(IpAddr),
     /// The program that would connect does not run.
@@ -158,9 +163,7 @@ impl Finding {
     fn class(&self) -> Option<(PathState, Cause)> {
         Some(match self {
             Self::Dropped | Self::LargePacketsLost => (PathState::TimedOut, Cause::Network),
-            Self::Silent | Self::Stalled | Self::LoginStalled | Self::LinkDown { .. } => {
-                (PathState::TimedOut, Cause::Unknown)
-            }
+            Self::Silent | Self::LinkDown { .. } => (PathState::TimedOut, Cause::Unknown),
             Self::Rejected | Self::ResetOnTheWay => (PathState::Refused, Cause::Network),
             Self::Reset | Self::Closed | Self::ClosedByProxy => (PathState::Refused, Cause::Unknown),
             Self::NotListening { .. } | Self::ClientDown(_) => (PathState::Refused, Cause::ServerDown),
@@ -201,7 +204,8 @@ impl Finding {
             | Self::NoRight(_)
             | Self::NoPassword { .. }
             | Self::NoLineForClients(_)
-            | Self::OtherPassword { .. }
+            | Self::WrongPassword(_)
+            | Self::PasswordExpired(_)
             | Self::OtherRestLogin => (PathState::Denied, Cause::Configuration),
             Self::NotEntered(_)
             | Self::NotTried(_)
@@ -227,6 +231,11 @@ impl Finding {
             | Self::NoOwnSession(_)
             | Self::NoLogin(_)
             | Self::PasswordUnproven
+            | Self::PasswordElsewhere(_)
+            | Self::PasswordNotCompared(_)
+            | Self::Stalled
+            | Self::LoginStalled
+            | Self::Congested
             | Self::ArrivalUnknown
             | Self::OnlyAtEntry => return None,
         })

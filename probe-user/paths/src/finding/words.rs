@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use super::Finding;
-use netsplit_model::{cluster::ServerTrait, document::in_a_row};
+use netsplit_model::{cluster::ServerTrait, document::in_a_row, paths::PATIENCE};
 
 impl Finding {
     #[expect(clippy::too_many_lines, reason = "one sentence for each finding")]
@@ -11,7 +11,12 @@ impl Finding {
         match self {
             Self::Dropped => "the packets are dropped".to_owned(),
             Self::Silent => format!("{to} does not answer: it is down, or the packets are dropped"),
-            Self::Stalled => "the connection opens, but a request gets no answer".to_owned(),
+            Self::Stalled => {
+                format!("the connection opens, but a request gets no answer for {} s", PATIENCE.as_secs())
+            }
+            Self::Congested => {
+                format!("no connection opens, and the server on {to} has not taken those that wait")
+            }
             Self::Rejected => "an ICMP error refuses the connection".to_owned(),
             Self::ResetOnTheWay => {
                 "a TCP reset refuses the connection, although the server listens".to_owned()
@@ -70,7 +75,10 @@ impl Finding {
             }
             Self::PoolerLineUnread(lines) => format!("netsplit cannot read {lines} of pgbouncer on {from}"),
             Self::LoginStalled => {
-                "the connection opens, but the login and a query do not end within 3 s".to_owned()
+                format!(
+                    "the connection opens, but the login and a query do not end within {} s",
+                    PATIENCE.as_secs()
+                )
             }
             Self::ArrivesAtStandby(standby) => {
                 format!("the login of a writer arrives at the standby {standby}")
@@ -136,8 +144,15 @@ impl Finding {
             }
             Self::InvalidHba(mistake) => format!("pg_hba.conf on {to} is invalid in {mistake}"),
             Self::NoRight(login) => format!("PostgreSQL's roles do not admit {login}"),
-            Self::OtherPassword { user, than } => {
-                format!("Patroni on {from} has another password for `{user}` than on {than}")
+            Self::WrongPassword(user) => format!("Patroni's password for `{user}` is not that of the role"),
+            Self::PasswordExpired(user) => format!("the password of the role `{user}` has expired"),
+            Self::PasswordElsewhere(user) => {
+                format!("PostgreSQL asks for the password of `{user}`, which Patroni's configuration lacks")
+            }
+            Self::PasswordNotCompared(user) => {
+                format!(
+                    "netsplit cannot compare the password that Patroni on {from} has for `{user}` with the role's"
+                )
             }
             Self::OtherRestLogin => {
                 format!("{from} does not have the login of `restapi.authentication` on {to}")
@@ -253,6 +268,7 @@ impl Finding {
             }
             Self::Silent | Self::Reset => "start the server if it is down; otherwise open the port",
             Self::Stalled => "look whether the server hangs, a firewall drops data, or the MTUs differ",
+            Self::Congested => "look whether the server hangs, or is overloaded",
             Self::Closed => "read the server's log, and look for a firewall or a proxy on the way",
             Self::NotListening { .. } => "start the server, or correct the port",
             Self::ListensElsewhere(_) | Self::ListensElsewhereSoon(_) => {
@@ -283,9 +299,17 @@ impl Finding {
             Self::DeniedByTls(_) => "correct the certificates, keys and settings of TLS on both machines",
             Self::InvalidHba(_) => "correct that line",
             Self::NoRight(_) => {
-                "create the role, or check its LOGIN, REPLICATION, VALID UNTIL, CONNECTION LIMIT and grants"
+                "create the role, or check its LOGIN, REPLICATION, CONNECTION LIMIT and grants"
             }
-            Self::OtherPassword { .. } | Self::OtherRestLogin => "give Patroni the same login on each node",
+            Self::WrongPassword(_) => {
+                "correct it in `postgresql.authentication` and reload Patroni, or give the role that password"
+            }
+            Self::PasswordExpired(_) => "extend it with `ALTER ROLE` and `VALID UNTIL`",
+            Self::PasswordElsewhere(_) => "name it in `postgresql.authentication`, and reload Patroni",
+            Self::PasswordNotCompared(_) => {
+                "let that node's PostgreSQL run and catch up; netsplit reads a verifier of at most 100,000 iterations"
+            }
+            Self::OtherRestLogin => "give Patroni the same login on each node",
             Self::NotAmongPeers => "give each member the same list",
             Self::SourceUnknown(_) => {
                 "add a line for it; if NAT changes this address, check the file by hand"

@@ -5,9 +5,10 @@ use serde_json::json;
 use crate::{KnownCluster, Need, PathsResult, judge, needs};
 use netsplit_model::{
     cluster::{Inventory, StandbySection},
+    consequence::Consequence,
     paths::{
         Fingerprint, HbaLine, HbaLogin, MachineFacts, Member, NodeStatus, Outcome, PRIMARY_SLOTS,
-        PatroniFacts, PostgresFacts, Tried,
+        PasswordMatch, PatroniFacts, PatroniUser, PostgresFacts, Tried,
     },
 };
 
@@ -84,7 +85,7 @@ fn result(nodes: [Node; 2], cut_off: &str) -> PathsResult {
         let is_cut = need.from == cut_off && need.to != cut_off;
         vec![Tried {
             source: Some([10, 9, 9, 9].into()),
-            ..if is_cut { Outcome::Silence } else { Outcome::Open }.into()
+            ..if is_cut { Outcome::Silence } else { Outcome::AsksPassword }.into()
         }]
     };
     judge(&cluster, needs(&cluster), &outcomes)
@@ -107,7 +108,7 @@ fn a_drill_needs_the_paths_in_both_directions() {
 #[test]
 fn each_obstacle_that_is_no_path_has_a_warning() {
     type Change = fn(&mut [Node; 2]);
-    let cases: [(Change, &str); 15] = [
+    let cases: [(Change, &str); 14] = [
         (
             |[_, b]| {
                 let strict =
@@ -136,14 +137,10 @@ fn each_obstacle_that_is_no_path_has_a_warning() {
             "Site a would need the slot `back`",
         ),
         (|[a, _]| a.patroni.dynamic.as_mut().unwrap()["use_pg_rewind"] = json!(false), "would not rewind a1"),
-        (|[a, _]| a.patroni.status = None, "Patroni on a1 does not answer"),
         (|[a, b]| *a = b.clone(), "Both sites are standby clusters"),
         (|[a, b]| std::mem::swap(a, b), "[site.a.standby_cluster] differs"),
         (|[_, b]| b.postgres.is_receiving = false, "does not stream"),
-        (
-            |[a, _]| a.postgres.standbys_beyond.push("b1".to_owned()),
-            "has WAL that the primary has not written",
-        ),
+        (|[_, b]| b.postgres.wal.is_ahead_of_source = true, "b1 is not healthy: its WAL is ahead"),
         (|[a, b]| *b = a.clone(), "Several nodes are primaries: a1 and b1"),
     ];
     for (change, said) in cases {
@@ -155,12 +152,21 @@ fn each_obstacle_that_is_no_path_has_a_warning() {
             "{said}: {:?}",
             found.warnings
         );
-        assert_eq!(found.drill.unwrap().could_work, Some(false), "{said}");
+        assert_eq!(
+            (found.drill.unwrap().could_work, found.consequence),
+            (Some(false), Consequence::Harm),
+            "{said}"
+        );
     }
 }
 
 #[test]
-fn a_site_whose_configuration_is_unread_leaves_it_unknown() {
+fn a_site_that_is_not_read_leaves_it_unknown() {
+    let mut nodes = healthy();
+    nodes[0].patroni.status = None;
+    let silent = result(nodes, "");
+    assert_eq!((silent.drill.unwrap().could_work, silent.consequence), (None, Consequence::Unknown));
+
     let mut nodes = healthy();
     nodes[1].patroni.dynamic = None;
     assert_eq!(result(nodes, "").drill.unwrap().could_work, None);
@@ -179,11 +185,12 @@ fn the_way_back_is_tried_as_demote_would_write_it() {
 }
 
 #[test]
-fn a_role_needs_the_same_password_in_both_sites() {
-    for (of_b, could_work) in [("old", true), ("new", false)] {
+fn each_site_needs_the_password_of_the_role() {
+    for (of_b, could_work) in [(PasswordMatch::Right, true), (PasswordMatch::Wrong, false)] {
         let mut nodes = healthy();
-        for (node, password) in nodes.iter_mut().zip(["old", of_b]) {
-            node.patroni.passwords.insert("patroni".to_owned(), Fingerprint::of_text(password));
+        for (node, password) in nodes.iter_mut().zip([PasswordMatch::Right, of_b]) {
+            node.patroni.passwords = PatroniUser::ALL.map(|user| (user, Fingerprint(1))).into();
+            node.postgres.passwords = PatroniUser::ALL.map(|user| (user, password)).into();
             let line = json!({"type": "host", "database": ["all", "replication"], "user_name": ["all"], "address": "all", "auth_method": "md5"});
             node.postgres.lines = vec![serde_json::from_value::<HbaLine>(line).unwrap()];
         }

@@ -4,7 +4,7 @@ use super::*;
 use crate::Cause;
 use netsplit_model::{
     cluster::Server,
-    paths::{CheckAnswer, ClientCertificate, Fingerprint, LocalLogin, ProxyChecks, ServerCheck},
+    paths::{CheckAnswer, ClientCertificate, LocalLogin, ProxyChecks, ServerCheck},
 };
 
 #[test]
@@ -17,6 +17,17 @@ fn the_sockets_of_the_server_explain_a_reset() {
     assert_eq!(world.first().cause, Some(Cause::ServerDown));
     world.facts.remove("db2");
     assert_eq!(world.paths().into_iter().find_map(|path| path.cause), Some(Cause::Unknown));
+}
+
+#[test]
+fn a_busy_server_closes_no_path() {
+    let world = World::plain().meets(&["db1 db2:8008", "db1 db2:5432"], &Outcome::Stalled);
+    assert_eq!(world.findings(), ["db1 db2:5432 unknown", "db1 db2:8008 unknown"]);
+    assert_eq!(world.consequence(), Consequence::Unknown);
+
+    let mut world = World::plain().drops(&["db1 db2:8008", "db1 db2:5432"]);
+    world.on("db2").congested_ports.push(8008);
+    assert_eq!(world.findings(), ["db1 db2:5432 timed-out", "db1 db2:8008 unknown"]);
 }
 
 #[test]
@@ -233,11 +244,10 @@ fn the_running_haproxy_can_differ_from_its_file() {
 fn the_nodes_must_agree_on_their_logins() {
     let mut world = World::patroni("", &json!({"failsafe_mode": true}));
     for (node, password) in [("db1", 1), ("db2", 2), ("db3", 2)] {
-        world.patroni_on(node).passwords.insert("replicator".to_owned(), Fingerprint(password));
         world.patroni_on(node).rest.shows_login = Some(Fingerprint(password));
     }
     world.patroni_on("db3").rest.wants_login = Some(Fingerprint(2));
-    assert_eq!(world.findings(), ["db1 db2:5432 denied", "db1 db3:5432 denied", "db1 db3:8008 denied"]);
+    assert_eq!(world.findings(), ["db1 db3:8008 denied"]);
 }
 
 #[test]
@@ -342,7 +352,7 @@ fn a_connection_string_must_follow_the_primary() {
     for (name, closed, is_named) in [("db1.example", 2, false), ("primary.example", 0, true)] {
         let mut world = World::with_client(&format!("host={name}"));
         world.on("ssh:app").names.insert(name.to_owned(), vec![ip(1)]);
-        let said = world.result().not_checked.join(" ");
+        let said = world.not_checked().join(" ");
         assert_eq!(
             (world.findings().len(), said.contains("follows a failover")),
             (closed, is_named),
@@ -355,7 +365,7 @@ fn a_connection_string_must_follow_the_primary() {
 fn the_next_holder_of_an_address_must_serve_it() {
     let world = || World::with_proxy_on_each_node("host=10.0.0.50 port=5000");
     assert_eq!(world().findings(), [""; 0]);
-    assert!(world().result().not_checked.iter().any(|line| line.starts_with("whether 10.0.0.50 moves")));
+    assert!(world().not_checked().iter().any(|line| line.starts_with("whether 10.0.0.50 moves")));
 
     let mut mistyped = world();
     mistyped.on("db2").listening.retain(|socket| socket.port() != 5000);

@@ -73,7 +73,7 @@ fn the_server_decides_and_its_file_warns_of_the_next_reload() {
 
 #[test]
 fn a_login_that_was_not_tried_is_named() {
-    let said = |world: &World| world.result().not_checked.join("\n");
+    let said = |world: &World| world.not_checked().join("\n");
     assert!(said(&pooled()).contains("`--login` tries them"));
     assert!(!said(&pooled().with_login()).contains("login") && !said(&behind_proxy(5432)).contains("login"));
     let without_user = || World::with_client("host=10.0.0.1,10.0.0.2,10.0.0.3");
@@ -146,4 +146,26 @@ fn a_writer_needs_a_session_that_can_write() {
     assert_eq!(world.findings(), ["ha db2:6432 denied"]);
     world.postgres_on("db3").is_read_only = true;
     assert!(world.result().warnings[0].text.starts_with("db3 has `default_transaction_read_only`"));
+}
+
+#[test]
+fn a_whole_login_without_an_answer_is_unknown() {
+    let mut world = pooled().with_login();
+    world.logins.insert("ha db2:6432".to_owned(), Outcome::Stalled);
+    assert_eq!(world.findings(), ["ha db2:6432 unknown"]);
+}
+
+#[test]
+fn behind_a_proxy_the_file_judges_a_login_with_a_certificate() {
+    let mut world = behind_proxy(5432);
+    world.hba("db3", &["shop other 10.0.0.0/24", "replication all 10.0.0.0/24"]);
+    let mut cluster = world.known();
+    let mut facts = cluster.facts("ssh:app").unwrap().clone();
+    for host in facts.routes.iter_mut().flatten().flat_map(|route| &mut route.logins).flatten() {
+        host.login.certificate_of = Some(Password(String::new()));
+    }
+    cluster.learn("ssh:app", Ok(facts));
+    let result = judge(&cluster, needs(&cluster), &|need| world.outcomes_of(&cluster, need));
+    let seen: Vec<_> = result.closed().iter().filter_map(|path| path.seen.as_deref()).collect();
+    assert_eq!(seen, ["pg_hba.conf on db3 does not admit `app` to `shop` from 10.0.0.4"]);
 }

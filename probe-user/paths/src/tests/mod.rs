@@ -1,12 +1,15 @@
 //! Lists and judges made-up clusters.
 
+mod consequences;
 mod costs;
 mod drill;
 mod failed_logins;
 mod findings;
+mod health;
 mod links;
 mod lists;
 mod logins;
+mod passwords;
 mod poolers;
 mod takeover;
 
@@ -17,11 +20,13 @@ use serde_json::{Value, json};
 use crate::{KnownCluster, Need, PathResult, PathState, PathsResult, judge, needs, whole_logins};
 use netsplit_model::{
     cluster::{HaproxyConfig, Inventory, Store},
+    consequence::Consequence,
+    events::{Standbys, Streaming},
     libpq,
     paths::{
-        Arrival, ClientLogin, ClientRoute, Endpoint, Handshake, HbaLine, HbaLogin, HostLogin, MachineFacts,
-        Member, NodeStatus, Outcome, Password, PatroniFacts, PooledDatabase, Pooler, PostgresFacts,
-        StoreClient, StoreMember, Tried,
+        Arrival, ClientLogin, ClientRoute, Endpoint, Fingerprint, Handshake, HbaLine, HbaLogin, HostLogin,
+        MachineFacts, Member, NodeStatus, Outcome, Password, PasswordMatch, PatroniFacts, PatroniUser,
+        PooledDatabase, Pooler, PostgresFacts, StoreClient, StoreMember, Tried, WalFacts,
     },
 };
 
@@ -67,6 +72,7 @@ fn route(connect: &str) -> ClientRoute {
     ClientRoute {
         hosts: Endpoint::of_hosts(read.hosts()),
         unused_passfile: None,
+        names_user: read.user.is_some(),
         looks_for_primary: read.wanted != libpq::SessionKind::Any,
         logins: read.hosts().into_iter().map(at_host).collect::<Option<_>>().ok_or("no user".to_owned()),
     }
@@ -76,6 +82,11 @@ fn route(connect: &str) -> ClientRoute {
 fn arrival(node: &str) -> Arrival {
     let login = HbaLogin { user: "app".to_owned(), database: Some("shop".to_owned()) };
     Arrival { start_time: node.to_owned(), login, is_at_socket: true, ..Arrival::default() }
+}
+
+fn streaming(standbys: &[&str]) -> Standbys {
+    let state = Streaming { state: "streaming".to_owned(), sync_state: "async".to_owned() };
+    standbys.iter().map(|name| ((*name).to_owned(), state.clone())).collect()
 }
 
 /// db1 is the primary. Each node has a member of etcd.
@@ -122,6 +133,7 @@ impl World {
                 }),
                 dynamic: dynamic.as_object().cloned(),
                 replication: Some(HbaLogin { user: "replicator".to_owned(), database: None }),
+                passwords: [(PatroniUser::Replication, Fingerprint(1))].into(),
                 store: StoreClient {
                     kind: Some(Store::Etcd3),
                     endpoints: vec![Endpoint::new(ip(1), 2379)],
@@ -131,6 +143,10 @@ impl World {
             }));
             world.hba(node, &["all all 10.0.0.0/24", "replication replicator 10.0.0.0/24"]);
         }
+        world
+            .patroni_on("db1")
+            .members
+            .insert("db1".to_owned(), Member { is_leader: true, ..Member::default() });
         world
     }
 
@@ -200,6 +216,13 @@ impl World {
             is_primary: node == "db1",
             start_time: node.to_owned(),
             is_receiving: node != "db1",
+            wal: WalFacts {
+                timeline: 2,
+                standbys: streaming(if node == "db1" { &["db2", "db3"] } else { &[] }),
+                ..WalFacts::default()
+            },
+            role_versions: [("replicator".to_owned(), "1".to_owned())].into(),
+            passwords: [(PatroniUser::Replication, PasswordMatch::Right)].into(),
             users: vec!["app".to_owned(), "monitor".to_owned()],
             replicators: vec!["replicator".to_owned(), "repmgr".to_owned()],
             ..PostgresFacts::default()
@@ -252,6 +275,8 @@ impl World {
         let (known, usual) = if matches!(attempt.handshake, Handshake::WholeLogin { .. }) {
             let node = if need.to.starts_with("db") { &need.to } else { "db1" };
             (&self.logins, Outcome::Arrived(arrival(node)))
+        } else if matches!(attempt.handshake, Handshake::Login(_)) {
+            (&self.outcomes, Outcome::AsksPassword)
         } else {
             (&self.outcomes, Outcome::Open)
         };
@@ -276,6 +301,22 @@ impl World {
             needs.extend(whole_logins(&cluster, &needs, &agent));
         }
         judge(&cluster, needs, &agent)
+    }
+
+    fn consequence(&self) -> Consequence {
+        self.result().consequence
+    }
+
+    fn able(&self) -> String {
+        self.result().could_take_over.unwrap().join(" ")
+    }
+
+    fn warnings(&self) -> String {
+        self.result().warnings.into_iter().map(|warning| warning.text).collect::<Vec<_>>().join(" ")
+    }
+
+    fn not_checked(&self) -> Vec<String> {
+        self.result().not_checked.into_iter().map(|unchecked| unchecked.text).collect()
     }
 
     fn paths(&self) -> Vec<PathResult> {

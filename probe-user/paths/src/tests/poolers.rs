@@ -4,10 +4,6 @@ use super::{logins::pooled, *};
 
 const AT_DB2: &str = "ha db2:6432";
 
-fn warnings(world: &World) -> String {
-    world.result().warnings.into_iter().map(|warning| warning.text).collect::<Vec<_>>().join("\n")
-}
-
 #[test]
 fn a_login_that_works_overrides_the_file() {
     let changes: [fn(&mut World); 5] = [
@@ -51,17 +47,17 @@ fn a_pooler_of_a_standby_that_leads_to_the_primary_needs_a_callback() {
     let note = "whether the pooler on db2 follows a failover; it leads to db1 now".to_owned();
     let mut world = pooled();
     world.pool("db2", &[("shop", &["10.0.0.1"])]);
-    assert_eq!((warnings(&world).as_str(), world.result().not_checked.contains(&note)), (warning, false));
+    assert_eq!((world.warnings().as_str(), world.not_checked().contains(&note)), (warning, false));
     world.patroni_on("db2").has_callback = true;
-    assert_eq!((warnings(&world).as_str(), world.result().not_checked.contains(&note)), ("", true));
+    assert_eq!((world.warnings().as_str(), world.not_checked().contains(&note)), ("", true));
 
     // The running pooler decides.
     let mut world = pooled().with_login();
     world.logins.insert(AT_DB2.to_owned(), Outcome::Arrived(arrival("db1")));
-    assert_eq!(warnings(&world), warning);
+    assert_eq!(world.warnings(), warning);
     world.pool("db2", &[("shop", &["10.0.0.1"])]);
     world.logins.clear();
-    assert_eq!(warnings(&world), "");
+    assert_eq!(world.warnings(), "");
 }
 
 #[test]
@@ -71,12 +67,12 @@ fn a_client_that_chooses_among_poolers_depends_on_the_role_that_they_report() {
     for node in ["db1", "db2", "db3"] {
         world.pool(node, &[("shop", &["/run"])]);
     }
-    assert_eq!(warnings(&world), "", "libpq asks PostgreSQL 13 for its role");
+    assert_eq!(world.warnings(), "", "libpq asks PostgreSQL 13 for its role");
     for node in ["db1", "db2", "db3"] {
         world.postgres_on(node).reports_role = true;
     }
     world.patroni_on("db3").has_callback = true;
-    assert!(warnings(&world).starts_with("After a failover, pgbouncer on db1 and db2 reports the old role"));
+    assert!(world.warnings().starts_with("After a failover, pgbouncer on db1 and db2 reports the old role"));
     assert_eq!(world.findings(), [""; 0]);
     world.logins.insert(
         "ssh:app db2:6432".to_owned(),
@@ -93,7 +89,7 @@ fn a_pooler_can_lead_to_that_of_another_node() {
         world.on("db2").poolers[0].databases[0].hosts = vec![Endpoint::new(address, 6432)];
         world
     };
-    assert!(warnings(&leading_to("10.0.0.1")).starts_with("pgbouncer on db2 leads to db1,"));
+    assert!(leading_to("10.0.0.1").warnings().starts_with("pgbouncer on db2 leads to db1,"));
     assert_eq!(leading_to("10.0.0.1").findings(), [""; 0]);
     assert_eq!(leading_to("10.0.0.3").findings(), ["db2 db2:5432 unreachable"]);
 }

@@ -1,19 +1,12 @@
 //! Who could take over, and the warnings.
 
 use super::*;
+use crate::WarningKind;
 use netsplit_model::cluster::Server;
 
 impl World {
     fn status_of(&mut self, node: &str) -> &mut NodeStatus {
         self.patroni_on(node).status.as_mut().unwrap()
-    }
-
-    fn able(&self) -> String {
-        self.result().could_take_over.unwrap().join(" ")
-    }
-
-    fn warnings(&self) -> String {
-        self.result().warnings.into_iter().map(|warning| warning.text).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -32,14 +25,14 @@ fn each_condition_of_a_takeover_has_its_warning() {
             world.postgres_on("db1").lags.extend([("db2".to_owned(), 1 << 21), ("db3".to_owned(), 1 << 20)]);
         },
         |world| world.status_of("db1").position = Some(1 << 30),
-        |world| world.status_of("db2").timeline = Some(1),
+        |world| world.postgres_on("db2").wal.timeline = 1,
         |world| world.postgres_on("db2").is_receiving = false,
         |world| world.inventory.nodes.truncate(1),
     ];
     let said = changes.map(|change| {
         let mut world = World::plain();
         change(&mut world);
-        format!("[{}] {}", world.able(), world.warnings()).trim_end().to_owned()
+        format!("{:?} [{}] {}", world.consequence(), world.able(), world.warnings()).trim_end().to_owned()
     });
     insta::assert_snapshot!(said.join("\n"));
 }
@@ -49,7 +42,16 @@ fn tags_and_synchronous_mode_warn_only_if_no_standby_is_left() {
     let barred = json!({"nofailover": true});
     let one = World::plain().tag("db3", &barred);
     assert_eq!((one.able(), one.warnings()), ("db2".to_owned(), String::new()));
-    assert!(one.tag("db2", &barred).warnings().starts_with("db2 could not take over: a tag"));
+    assert_eq!(one.consequence(), Consequence::Note);
+    let both = one.tag("db2", &barred);
+    assert!(
+        both.warnings().starts_with("No standby could take over from db1. db2 could not take over: a tag")
+    );
+    assert_eq!(both.consequence(), Consequence::Harm);
+
+    let mut silent = World::plain().tag("db3", &barred);
+    silent.patroni_on("db2").status = None;
+    assert_eq!(silent.consequence(), Consequence::Unknown, "db2 may be able to take over");
 
     let mut world = World::patroni("", &json!({"synchronous_mode": true}));
     assert!(world.warnings().contains("db3 could not take over: `synchronous_mode`"));
@@ -85,7 +87,12 @@ fn a_virtual_address_needs_one_holder_and_a_next_one() {
         held_by(&["db1", "db3"]).warnings().starts_with("db1 and db3 hold the virtual address 10.0.0.50")
     );
     assert!(held_by(&["db2"]).warnings().starts_with("The standby db2 holds"));
-    assert!(held_by(&[]).drops(&["ssh:app 10.0.0.50:5432"]).warnings().starts_with("No machine"));
+    for (outcome, kind) in
+        [(Outcome::Silence, WarningKind::VirtualAddress), (Outcome::Stalled, WarningKind::HolderUnseen)]
+    {
+        let warning = held_by(&[]).meets(&["ssh:app 10.0.0.50:5432"], &outcome).result().warnings.remove(0);
+        assert!(warning.text.starts_with("No machine") && warning.kind == kind, "{warning:?}");
+    }
     assert_eq!(held_by(&[]).warnings(), "", "a machine outside the inventory answers there");
 
     let mut world = held_by(&["db1"]);
@@ -158,6 +165,6 @@ fn with_check_timeline_a_standby_on_an_old_timeline_cannot_take_over() {
         world.patroni_on("db2").status.as_mut().unwrap().timeline = Some(1);
         let result = world.result();
         assert_eq!(result.could_take_over.unwrap(), able);
-        assert!(result.warnings[0].text.contains("old timeline 1"));
+        assert_eq!(world.warnings().contains("old timeline 1"), able.len() == 1);
     }
 }

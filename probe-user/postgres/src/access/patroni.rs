@@ -96,10 +96,15 @@ impl Patroni {
         python::version_of("urllib3", &self.place, self.pid).is_some_and(|version| version.starts_with("1."))
     }
 
-    /// Returns whether its requests to the REST API verify the authority. With a certificate of its own, `ctl.insecure` lets Patroni skip
-    /// only the check of the name. Before version 3.1, it also takes the server's certificate for its own.
+    /// Returns whether the requests of `patronictl` verify the authority. With a certificate of its own, `ctl.insecure` lets it skip only
+    /// the check of the name.
     pub(crate) fn verifies_rest_authority(&self) -> bool {
-        if !self.config.flag("ctl.insecure") || self.config.has("ctl.certfile") {
+        !self.config.flag("ctl.insecure") || self.has_rest_certificate()
+    }
+
+    /// Returns whether it shows a certificate to a REST API. Before version 3.1, Patroni takes the server's certificate for its own.
+    pub(crate) fn has_rest_certificate(&self) -> bool {
+        if self.config.has("ctl.certfile") {
             return true;
         }
         let is_old = |version: String| ["1.", "2.", "3.0."].iter().any(|old| version.starts_with(old));

@@ -35,6 +35,9 @@ const WAITS_MS: [u64; 4] = [400, 400, 400, 1500];
 /// The pause before a refused connection is tried again.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// How long the first large login waits. If it gets no answer, a second one has the whole patience of its attempt.
+const FIRST_LOOK: Duration = Duration::from_secs(2);
+
 /// What the attempts of one machine share.
 struct Trial<'t> {
     machine: &'t Node,
@@ -84,7 +87,9 @@ fn update_notes(attempts: &[Attempt], outcomes: &mut [Vec<Tried>]) {
     let notes = Notes::of_this_host();
     for (attempt, all) in attempts.iter().zip(&*outcomes) {
         if let Some(key) = &attempt.note
-            && all.iter().all(|tried| matches!(tried.outcome, Outcome::Open | Outcome::Arrived(_)))
+            && all.iter().all(|tried| {
+                matches!(tried.outcome, Outcome::Open | Outcome::AsksPassword | Outcome::Arrived(_))
+            })
         {
             notes.remove(key);
         }
@@ -148,15 +153,29 @@ fn owner_of(server: Server, machine: &Node) -> Option<Owner> {
 }
 
 /// Replication needs packets of full size. If only those get no answer, the network loses them.
-fn try_both_sizes(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogue: &Dialogue) -> Tried {
+pub(super) fn try_both_sizes(
+    attempt: &Attempt,
+    address: IpAddr,
+    owner: Option<Owner>,
+    dialogue: &Dialogue,
+) -> Tried {
     let small = try_address(attempt, address, owner, dialogue);
-    if small.outcome == Outcome::Open
-        && let Some(large) = dialogue.in_large_packets()
-        && try_address(attempt, address, owner, &large).outcome == Outcome::Stalled
-    {
-        return Tried { outcome: Outcome::LosesLargePackets, ..small };
+    let is_admitted = matches!(small.outcome, Outcome::Open | Outcome::AsksPassword);
+    let Some(large) = dialogue.in_large_packets().filter(|_| is_admitted) else { return small };
+    let hasty = Attempt { patience: attempt.patience.min(FIRST_LOOK), ..attempt.clone() };
+    if try_address(&hasty, address, owner, &large).outcome != Outcome::Stalled {
+        return small;
     }
-    small
+    // The server can have become busy. It then lets both sizes wait.
+    let again =
+        at_once([dialogue, &large], |dialogue| try_address(attempt, address, owner, dialogue).outcome);
+    match &again[..] {
+        [Outcome::Open | Outcome::AsksPassword, Outcome::Stalled] => {
+            Tried { outcome: Outcome::LosesLargePackets, ..small }
+        }
+        [_, Outcome::Stalled] => Tried { outcome: Outcome::Stalled, ..small },
+        _ => small,
+    }
 }
 
 fn try_address(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogue: &Dialogue) -> Tried {
@@ -181,7 +200,7 @@ fn try_address(attempt: &Attempt, address: IpAddr, owner: Option<Owner>, dialogu
     Tried {
         address: Some(address),
         source,
-        outcome: dialogue.hold(Socket::Tcp(stream), Box::new(reopen), &attempt.to),
+        outcome: dialogue.hold(Socket::Tcp(stream), Box::new(reopen), attempt),
     }
 }
 
@@ -195,7 +214,7 @@ fn try_socket(machine: &Node, attempt: &Attempt, owner: Option<Owner>, dialogue:
     // Without TLS, there is no second attempt.
     let reopen = Box::new(|| Err(io::ErrorKind::Unsupported.into()));
     match path.and_then(|path| connect_to_socket(&path, owner)) {
-        Ok(stream) => dialogue.hold(Socket::Unix(stream), reopen, &attempt.to),
+        Ok(stream) => dialogue.hold(Socket::Unix(stream), reopen, attempt),
         Err(error) => match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => Outcome::Reset,
             _ => Outcome::Unknown(format!("{}: {error}", file.display())),

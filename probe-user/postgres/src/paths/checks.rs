@@ -1,24 +1,18 @@
 //! Reads what `HAProxy`'s own health checks have met.
 
-use std::{io, time::Duration};
+use std::io;
 
 use crate::discover::haproxy::ask_socket;
 use netsplit_model::{
     cluster::{HaproxyConfig, Target},
     haproxy_stats::{self, StatRow},
-    paths::{CheckAnswer, ProxyChecks, ServerCheck},
+    paths::{CheckAnswer, PATIENCE, ProxyChecks, ServerCheck},
 };
-
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn read(place: &Target, configs: &[HaproxyConfig]) -> ProxyChecks {
     let mut all = Vec::new();
     for config in configs {
-        match config
-            .stats_socket
-            .as_ref()
-            .map(|socket| ask_socket(place, socket, "show stat", ANSWER_TIMEOUT))
-        {
+        match config.stats_socket.as_ref().map(|socket| ask_socket(place, socket, "show stat", PATIENCE)) {
             Some(Ok(answer)) => all.extend(checks_in(&answer)),
             Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock => return ProxyChecks::Silent,
             _ => return ProxyChecks::Unread,

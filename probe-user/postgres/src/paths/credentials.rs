@@ -4,6 +4,7 @@ use std::{fs, path::Path, sync::OnceLock};
 
 use serde_json::Value;
 
+use super::passwords::section_of;
 use crate::{
     access::{Patroni, PostgresLogin, of_program, rest_certificates, rest_password},
     discover::setup::{is_unreadable, store_of},
@@ -13,7 +14,7 @@ use netsplit_host::{PatroniConfig, Process, file_of, path_on};
 use netsplit_model::{
     causes::in_a_line,
     cluster::{Node, Server, Store},
-    paths::{Credentials, HbaLogin, Outcome},
+    paths::{Credentials, HbaLogin, Outcome, PatroniUser},
 };
 use netsplit_tls::{Tls, TlsPaths};
 
@@ -39,6 +40,11 @@ impl TlsFiles {
     #[cfg(test)]
     pub(super) fn has_authority(&self) -> bool {
         self.files.cacert.is_some()
+    }
+
+    #[cfg(test)]
+    pub(super) fn compares_names(&self) -> bool {
+        self.name_check != NameCheck::Nowhere
     }
 
     /// Reads the files. The server's certificate must have the name `host`, unless the program checks no name.
@@ -97,11 +103,7 @@ impl<'m> Programs<'m> {
     /// Patroni gives libpq the settings of the login's section. The login has no password.
     pub(super) fn for_login(&self, login: &HbaLogin, host: &str) -> Result<PostgresLogin, String> {
         let patroni = self.patroni()?;
-        let section = match login.database {
-            None => "replication",
-            Some(_) if patroni.config.has("postgresql.authentication.rewind.username") => "rewind",
-            Some(_) => "superuser",
-        };
+        let section = section_of(PatroniUser::making(login), &patroni.config);
         let mut settings = patroni.libpq_settings(section);
         settings.add("host", host);
         settings.add("user", &login.user);
@@ -136,11 +138,12 @@ impl<'m> Programs<'m> {
     }
 }
 
+/// Patroni's `__main__.py` makes each request to another member as if `ctl.insecure` were on. So a member never compares names, and it
+/// verifies the authority only if it shows a certificate itself.
 fn for_other_patroni(patroni: &Patroni) -> TlsFiles {
     let config = &patroni.config;
-    let is_insecure = config.flag("ctl.insecure");
     let mut files = rest_certificates(config);
-    if !patroni.verifies_rest_authority() {
+    if !patroni.has_rest_certificate() {
         files.cacert = None;
     } else if files.cacert.is_none() {
         files.cacert = patroni.system_authorities();
@@ -149,7 +152,7 @@ fn for_other_patroni(patroni: &Patroni) -> TlsFiles {
         files,
         key_password: rest_password(config),
         reader: patroni.pid,
-        name_check: if is_insecure { NameCheck::Nowhere } else { name_check_of(patroni) },
+        name_check: NameCheck::Nowhere,
     }
 }
 

@@ -24,8 +24,6 @@ use netsplit_model::paths::{Attempt, ClientLogin, Credentials, Endpoint, Handsha
 use netsplit_observe::timeout;
 use netsplit_tls::Tls;
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// The most bytes that are read of an answer.
 const LONGEST_ANSWER: u64 = 1 << 20;
 
@@ -104,8 +102,9 @@ impl Dialogue {
         Some(Self::Login { login: Box::new(login.in_large_packets()?), name: name.clone() })
     }
 
-    pub(super) fn hold(&self, socket: Socket, reopen: Reopen, to: &Endpoint) -> Outcome {
-        match block_on(async { timeout(ANSWER_TIMEOUT, self.exchange(socket, reopen, to)).await }) {
+    pub(super) fn hold(&self, socket: Socket, reopen: Reopen, attempt: &Attempt) -> Outcome {
+        match block_on(async { timeout(attempt.patience, self.exchange(socket, reopen, &attempt.to)).await })
+        {
             Ok(Ok(Ok(outcome))) => outcome,
             Ok(Ok(Err(error))) => failure(&error),
             Ok(Err(_)) => Outcome::Stalled,

@@ -47,24 +47,34 @@ const POOLER_RECONNECTS: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub(super) struct Login {
     inner: PostgresLogin,
-    /// Whether it goes on to a query.
-    is_whole: bool,
+    extent: Extent,
+}
+
+/// How far a login goes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// Until the server asks for the password, which the controller then holds against the role's.
+    OfPatroni,
+    /// Until the server asks for the password.
+    OfClient,
+    /// On to a query.
+    Whole,
 }
 
 impl Login {
-    fn new(mut login: PostgresLogin) -> Self {
+    fn new(mut login: PostgresLogin, extent: Extent) -> Self {
         login.connector.second_attempt = SecondAttempt::UnlessLoginFailed;
-        Self { inner: login.named(APPLICATION), is_whole: false }
+        Self { inner: login.named(APPLICATION), extent }
     }
 
     pub(super) fn of_patroni(login: &HbaLogin, host: &str, programs: &Programs<'_>) -> Result<Self, String> {
-        let mut new = Self::new(programs.for_login(login, host)?);
+        let mut new = Self::new(programs.for_login(login, host)?, Extent::OfPatroni);
         new.inner.connector.is_replication = login.database.is_none();
         Ok(new)
     }
 
     pub(super) fn of_client(login: &ClientLogin, operator: &Operator) -> Result<Self, String> {
-        let mut new = Self::new(of_description(login, operator)?);
+        let mut new = Self::new(of_description(login, operator)?, Extent::OfClient);
         if login.is_of_pooler {
             new.inner.connector.second_attempt = SecondAttempt::Never;
         }
@@ -75,7 +85,7 @@ impl Login {
         if let Some(Password(password)) = password {
             self.inner = self.inner.with_password(password);
         }
-        Self { is_whole: true, ..self }
+        Self { extent: Extent::Whole, ..self }
     }
 
     /// Returns the same login in several full packets, if it is one for replication.
@@ -107,7 +117,7 @@ impl Login {
             Ok(connected) => connected,
             Err(error) => return self.refusal(error),
         };
-        if self.is_whole {
+        if self.extent == Extent::Whole {
             return ask(connected).await.unwrap_or_else(|error| self.refusal(error.into()));
         }
         // The connection says goodbye and ends when its client is dropped.
@@ -125,13 +135,18 @@ impl Login {
                 _ if NO_SESSION.iter().any(|class| said.code().code().starts_with(class)) => {
                     Outcome::NoSession(words)
                 }
-                None if self.is_whole && !error.is_busy() => Outcome::NoSession(words),
+                None if self.extent == Extent::Whole && !error.is_busy() => Outcome::NoSession(words),
                 // A server that starts, stops or is full refuses everyone.
                 _ => Outcome::Unknown(format!("the server says: {words}")),
             };
         }
         match error {
-            ConnectError::Method(UnusableMethod::NoPassword) if !self.is_whole => Outcome::Open,
+            ConnectError::Method(UnusableMethod::NoPassword) if self.extent == Extent::OfPatroni => {
+                Outcome::AsksPassword
+            }
+            ConnectError::Method(UnusableMethod::NoPassword) if self.extent == Extent::OfClient => {
+                Outcome::Open
+            }
             ConnectError::Method(UnusableMethod::Gssapi) => Outcome::LeftLogin(error.to_string()),
             ConnectError::Method(
                 UnusableMethod::Forbidden(_)

@@ -10,7 +10,7 @@ use netsplit_model::{
     cluster::{Inventory, Node, Server},
     paths::{Endpoint, MachineFacts},
 };
-use netsplit_observe::connections::{listening, udp_ports};
+use netsplit_observe::connections::{congested_ports, listening, udp_ports};
 
 /// The servers that a machine of a cluster under Patroni can have.
 const UNDER_PATRONI: [Server; 6] =
@@ -40,6 +40,7 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
     let mut facts = MachineFacts {
         addresses: addresses_held(&machine.transport).into_iter().map(|(_, address)| address).collect(),
         listening: listening()?,
+        congested_ports: congested_ports()?,
         udp_ports: udp_ports()?,
         stopped: stopped(cluster, machine),
         routes: connects.iter().map(|connect| access.described_client(connect, cluster)).collect(),

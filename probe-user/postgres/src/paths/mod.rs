@@ -10,6 +10,7 @@ mod login;
 mod machine;
 mod names;
 mod notes;
+mod passwords;
 mod patroni;
 mod pooler;
 mod server;

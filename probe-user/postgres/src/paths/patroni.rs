@@ -4,25 +4,27 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
+use tokio::time::{Instant, sleep};
 
-use super::store;
+use super::{passwords::configured_login, store};
 use crate::{
     access::{self, Access, RestApi},
     examine::patroni::rewind,
-    observe::reach::get_within,
+    observe::{patroni::rest::cluster_view, reach::get_within},
 };
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
     causes::in_a_line,
-    cluster::{Inventory, Node, StandbySection},
+    cluster::{Inventory, Node, StandbySection, Timings},
     endpoint::HttpEndpoint,
     paths::{
         ClientCertificate, Endpoint, Fingerprint, HbaLogin, LocalLogin, MachineFacts, Member, NodeStatus,
-        PRIMARY_SLOTS, PatroniFacts, RestAccess,
+        PATIENCE, PRIMARY_SLOTS, PatroniFacts, PatroniUser, RestAccess,
     },
 };
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The pause before netsplit asks a Patroni again whether it has read its store.
+const PAUSE: Duration = Duration::from_millis(500);
 
 const SETTINGS: [&str; 6] = [
     "check_timeline",
@@ -52,45 +54,66 @@ pub(super) async fn read(cluster: &Inventory, node: &Node, access: &Access, fact
 }
 
 async fn describe(cluster: &Inventory, node: &Node, config: &PatroniConfig, api: &RestApi) -> PatroniFacts {
-    let answer = get(api, "/patroni").await;
-    let own = own_member(node, config, answer.as_ref());
-    let status = answer.as_ref().unwrap_or(&Value::Null);
     let mut dynamic =
         rewind::dynamic(&Node { data_dir: config.path_in("postgresql.data_dir"), ..node.clone() });
     let timings = dynamic
         .as_ref()
         .and_then(Value::as_object)
         .map_or(cluster.timings, |dynamic| cluster.timings.configured(dynamic));
+    let answer = status_after_a_round(api, &timings).await;
+    let own = own_member(node, config, answer.as_ref());
+    let status = answer.as_ref().unwrap_or(&Value::Null);
     // Without its store, Patroni would log a traceback for the other requests.
-    let has_store = has_seen_store(status, timings.loop_wait + 2);
+    let has_store = has_just_seen_store(status, &timings);
     if has_store {
         // The file can be older than the configuration in force.
         dynamic = get(api, "/config").await.filter(Value::is_object).or(dynamic);
     }
     let listed = if has_store && own.is_leader { get(api, "/cluster").await } else { None };
     let logins = rewind::logins(config, dynamic.as_ref().unwrap_or(&Value::Null));
-    let password = |kind| {
-        let section = format!("postgresql.authentication.{kind}");
-        Some((
-            config.text(&format!("{section}.username"))?,
-            Fingerprint::of_text(&login_in(config, &section)?),
-        ))
-    };
     let version = status["patroni"]["version"].as_str().or(cluster.patroni.version.as_deref());
     PatroniFacts {
         own,
         status: answer.as_ref().map(|answer| node_status(answer, timings.ttl)),
-        members: members(&listed.unwrap_or_default()),
+        members: listed.as_ref().map_or_default(members),
+        list: listed.and_then(|listed| cluster_view(listed.to_string().as_bytes()).ok()),
         dynamic: dynamic.as_ref().map(|dynamic| settings(config, dynamic)),
         replication: rewind::login_of_replication(config),
         rewind: logins.into_iter().find(|login| login.database.is_some()),
         for_slots: dynamic.as_ref().and_then(|dynamic| login_for_slots(config, dynamic)),
         local_logins: dynamic.as_ref().map_or_default(|dynamic| local_logins(config, dynamic)),
-        passwords: ["superuser", "replication", "rewind"].into_iter().filter_map(password).collect(),
+        passwords: fingerprints(config),
         has_callback: has_callback(config, dynamic.as_ref()),
         rest: rest_access(config, version),
         store: store::client(node, config),
     }
+}
+
+/// Returns the answer to `GET /patroni`. A busy Patroni is late with its round, so netsplit waits for one that has read the store.
+async fn status_after_a_round(api: &RestApi, timings: &Timings) -> Option<Value> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let status = get(api, "/patroni").await?;
+        let is_late = has_seen_store(&status, timings.ttl) && !has_just_seen_store(&status, timings);
+        if !is_late || Instant::now() >= deadline {
+            return Some(status);
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+fn fingerprints(config: &PatroniConfig) -> BTreeMap<PatroniUser, Fingerprint> {
+    let mut all = BTreeMap::new();
+    for user in PatroniUser::ALL {
+        if let Some(login) = configured_login(user, config) {
+            all.insert(user, Fingerprint::of_text(&format!("{}:{}", login.user, login.password)));
+        }
+    }
+    all
+}
+
+fn has_just_seen_store(status: &Value, timings: &Timings) -> bool {
+    has_seen_store(status, timings.loop_wait + 2)
 }
 
 fn has_seen_store(status: &Value, within_seconds: u64) -> bool {
@@ -121,7 +144,7 @@ pub(super) fn login_for_slots(config: &PatroniConfig, dynamic: &Value) -> Option
 }
 
 async fn get(api: &RestApi, path: &str) -> Option<Value> {
-    let (_, body) = get_within(ANSWER_TIMEOUT, api, path).await.ok()?;
+    let (_, body) = get_within(PATIENCE, api, path).await.ok()?;
     serde_json::from_slice(&body).ok()
 }
 

@@ -12,22 +12,23 @@ use std::{
     time::Duration,
 };
 
-use super::notes::Notes;
+use super::{notes::Notes, passwords};
 use crate::{
     access::{Access, PostgresLogin, SecondAttempt, connect},
     examine::patroni::rewind,
-    observe::postgres::session::{OpenError, PostgresSession, as_its_owner},
+    observe::postgres::{
+        inside::wal_facts,
+        session::{OpenError, PostgresSession, as_its_owner},
+    },
     postmaster,
     system::has_patroni,
 };
 use netsplit_host::{PatroniConfig, address_now, path_on};
 use netsplit_model::{
     cluster::{Inventory, Node},
-    paths::{LoginKey, PostgresFacts},
+    paths::{LoginKey, PATIENCE, PostgresFacts},
 };
 use netsplit_observe::timeout;
-
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a server may take after it has got a password. With `auth_delay`, it holds a refusal back.
 const REFUSAL_TIMEOUT: Duration = Duration::from_mins(1);
@@ -37,8 +38,7 @@ pub(super) const START_TIME: &str = "extract(epoch FROM pg_catalog.pg_postmaster
 
 /// The query for [`PostgresFacts`]. Only a superuser may run it. A file's time has whole seconds.
 const QUERY: &str = "
-    WITH RECURSIVE users AS (SELECT * FROM pg_authid
-            WHERE rolcanlogin AND (rolsuper OR rolconnlimit <> 0) AND coalesce(rolvaliduntil > now(), true)),
+    WITH RECURSIVE users AS (SELECT * FROM pg_authid WHERE rolcanlogin AND (rolsuper OR rolconnlimit <> 0)),
         members AS (SELECT oid AS member, '+' || rolname AS of_group FROM pg_authid
             UNION SELECT granted.member, of_group FROM members JOIN pg_auth_members granted ON granted.roleid = members.member),
         rules AS (SELECT line_number, type, database, address, netmask, auth_method, error,
@@ -57,9 +57,6 @@ const QUERY: &str = "
             FROM pg_stat_replication, wal WHERE flush_lsn IS NOT NULL),
         'not_replayed', CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn(), 0)::bigint ELSE 0 END,
         'physical_slots', array(SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical'),
-        'standbys_beyond', array(SELECT application_name FROM pg_stat_replication
-            WHERE greatest(flush_lsn, replay_lsn) > CASE WHEN pg_is_in_recovery()
-                THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) ELSE pg_current_wal_lsn() END),
         'system_identifier', (pg_control_system()).system_identifier::text,
         'lines', array(SELECT row_to_json(rules) FROM rules WHERE error IS NULL AND type IS NOT NULL),
         'hba_mistake', (SELECT concat_ws(': ', 'line ' || line_number, error) FROM rules WHERE type IS NULL LIMIT 1),
@@ -74,6 +71,7 @@ const QUERY: &str = "
         'users', array(SELECT rolname FROM users),
         'replicators', array(SELECT rolname FROM users WHERE rolreplication OR rolsuper),
         'without_password', array(SELECT rolname FROM users WHERE rolpassword IS NULL),
+        'expired', array(SELECT rolname FROM users WHERE rolvaliduntil < now()),
         'with_md5', array(SELECT rolname FROM users WHERE rolpassword LIKE 'md5%'),
         'without_rewind', array(SELECT rolname FROM users, pg_database base
             WHERE datname = 'postgres' AND (NOT has_database_privilege(users.oid, base.oid, 'CONNECT')
@@ -103,7 +101,7 @@ pub(super) async fn ask(cluster: &Inventory, node: &Node) -> Asked {
         let key = key_of_login(&way, node, config.as_ref());
         match open_unless_refused(&way, node, &key, &notes).await {
             Ok(session) => {
-                asked.facts = query(&session).await;
+                asked.facts = query(&session, node, config.as_ref()).await;
                 if asked.facts.is_ok() {
                     break;
                 }
@@ -187,17 +185,25 @@ async fn open(way: &Way, node: &Node) -> Result<PostgresSession, OpenError> {
         None => (login.at_socket_of_node(), as_its_owner(&postmaster::socket(node)?)),
     };
     let mut connecting = pin!(connect(&login, server));
-    let mut connected = timeout(ANSWER_TIMEOUT, &mut connecting).await;
+    let mut connected = timeout(PATIENCE, &mut connecting).await;
     if connected.is_err() && has_sent_password.load(Ordering::Relaxed) {
         connected = timeout(REFUSAL_TIMEOUT, connecting).await;
     }
     Ok(PostgresSession::new(connected.map_err(|_| OpenError::late())??))
 }
 
-async fn query(session: &PostgresSession) -> Result<PostgresFacts, String> {
-    let rows = session.run_within(ANSWER_TIMEOUT, &QUERY.replace("START_TIME", START_TIME)).await?;
-    serde_json::from_str(rows.first().and_then(|row| row.get(0)).unwrap_or_default())
-        .map_err(|error| error.to_string())
+async fn query(
+    session: &PostgresSession,
+    node: &Node,
+    config: Option<&PatroniConfig>,
+) -> Result<PostgresFacts, String> {
+    let answer = session.first_column(PATIENCE, &QUERY.replace("START_TIME", START_TIME)).await?.concat();
+    let mut facts: PostgresFacts = serde_json::from_str(&answer).map_err(|error| error.to_string())?;
+    facts.wal = wal_facts(node, session, PATIENCE).await?;
+    if let Some(config) = config {
+        facts.passwords = passwords::compare_all(session, config).await;
+    }
+    Ok(facts)
 }
 
 #[cfg(test)]

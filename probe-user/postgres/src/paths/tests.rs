@@ -6,9 +6,11 @@ use std::{
     net::{TcpListener, TcpStream},
     os::unix::fs::PermissionsExt,
     thread,
+    time::Duration,
 };
 
 use super::{
+    attempt::try_both_sizes,
     credentials::Programs,
     handshake::{Dialogue, Socket},
     patroni::{login_for_slots, rest_access},
@@ -45,7 +47,7 @@ fn hold(node: &Node, attempt: &Attempt) -> Outcome {
         stream.set_nonblocking(true).map(|()| Socket::Tcp(stream))
     };
     let dialogue = Dialogue::of_attempt(attempt, &Programs::on(node), Operator::of_this_process()).unwrap();
-    dialogue.hold(open().unwrap(), Box::new(open), &attempt.to)
+    dialogue.hold(open().unwrap(), Box::new(open), attempt)
 }
 
 /// Returns the outcome, and what the server got after its answer. The server closes only after the client.
@@ -110,7 +112,49 @@ fn a_forbidden_method_gets_no_password() {
 fn an_answer_counts_before_the_connection_ends() {
     let get = || Handshake::Http { path: "/".to_owned(), credentials: Credentials::Anonymous };
     assert_eq!(answered(get(), b"HTTP/1.0 503 No\r\nContent-Length: 2\r\n\r\n{}").0, Outcome::Open);
-    assert_eq!(answered(get(), b"").0, Outcome::Stalled);
+}
+
+#[test]
+fn a_server_may_be_silent_for_the_patience_of_the_attempt() {
+    let (listener, to) = server();
+    let get = Handshake::Http { path: "/".to_owned(), credentials: Credentials::Anonymous };
+    let attempt = Attempt::new(to, get);
+    let hasty = Attempt { patience: Duration::from_millis(100), ..attempt.clone() };
+    let client = thread::spawn(move || hold(&here(), &attempt));
+    let mut peer = listener.accept().unwrap().0;
+    assert_eq!(hold(&here(), &hasty), Outcome::Stalled);
+    thread::sleep(Duration::from_millis(3500));
+    peer.write_all(b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
+    assert_eq!(client.join().unwrap(), Outcome::Open);
+}
+
+#[test]
+fn only_a_server_that_still_answers_small_logins_loses_large_ones() {
+    for (small_answers, expected) in [(2, Outcome::LosesLargePackets), (1, Outcome::Stalled)] {
+        let (listener, to) = server();
+        let serving = thread::spawn(move || {
+            let (mut left, mut peers) = (small_answers, Vec::new());
+            for mut peer in listener.incoming().take(4).flatten() {
+                let mut length = [0; 4];
+                peer.read_exact(&mut length).unwrap();
+                if u32::from_be_bytes(length) < 1000 && left > 0 {
+                    left -= 1;
+                    peer.write_all(ASKS_PASSWORD).unwrap();
+                }
+                peers.push(peer);
+            }
+            peers
+        });
+        let folder = tempfile::tempdir().unwrap();
+        let config = "postgresql: {authentication: {replication: {sslmode: disable}}}";
+        let node = configured(&folder, config);
+        let login = Handshake::Login(HbaLogin { user: "me".to_owned(), database: None });
+        let attempt = Attempt { patience: Duration::from_millis(1500), ..Attempt::new(to, login) };
+        let dialogue =
+            Dialogue::of_attempt(&attempt, &Programs::on(&node), Operator::of_this_process()).unwrap();
+        assert_eq!(try_both_sizes(&attempt, [127, 0, 0, 1].into(), None, &dialogue).outcome, expected);
+        serving.join().unwrap();
+    }
 }
 
 #[test]
@@ -130,8 +174,11 @@ fn only_an_allowed_address_is_contacted() {
     let (listener, to) = server();
     listener.set_nonblocking(true).unwrap();
     let outcome = |allowed: [u8; 4]| {
-        let attempt =
-            Attempt { allowed: Some(vec![allowed.into()]), ..Attempt::new(to.clone(), Handshake::Postgres) };
+        let attempt = Attempt {
+            allowed: Some(vec![allowed.into()]),
+            patience: Duration::from_millis(100),
+            ..Attempt::new(to.clone(), Handshake::Postgres)
+        };
         try_paths(&here(), &[attempt]).unwrap()[0][0].outcome.clone()
     };
     assert_eq!(outcome([127, 0, 0, 2]), Outcome::NotAllowed);
@@ -330,14 +377,15 @@ fn patronis_login_refuses_a_revoked_server() {
 }
 
 #[test]
-fn with_a_certificate_an_insecure_patroni_still_verifies_the_authority() {
+fn a_member_compares_no_name_and_verifies_the_authority_only_with_its_own_certificate() {
     let folder = tempfile::tempdir().unwrap();
-    for (own, verifies) in [("", false), (", certfile: 'SAMPLES/v1.crt'", true)] {
-        let node = configured(&folder, &format!("ctl: {{insecure: true, cacert: 'SAMPLES/root.crt'{own}}}"));
-        assert_eq!(
-            Programs::on(&node).for_http(&Credentials::PatroniToPatroni).unwrap().has_authority(),
-            verifies
-        );
+    for insecure in [false, true] {
+        for (own, verifies) in [("", false), (", certfile: 'SAMPLES/v1.crt'", true)] {
+            let config = format!("ctl: {{insecure: {insecure}, cacert: 'SAMPLES/root.crt'{own}}}");
+            let node = configured(&folder, &config);
+            let files = Programs::on(&node).for_http(&Credentials::PatroniToPatroni).unwrap();
+            assert_eq!((files.has_authority(), files.compares_names()), (verifies, false), "{config}");
+        }
     }
 }
 

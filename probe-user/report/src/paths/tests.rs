@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::prometheus::tests::assert_exposition;
+use netsplit_paths::{Unchecked, UncheckedKind, Warning};
 
 fn result(nodes: usize, state_of: fn(usize, usize) -> PathState) -> PathsResult {
     let path = |(from, to)| {
@@ -20,7 +21,8 @@ fn result(nodes: usize, state_of: fn(usize, usize) -> PathState) -> PathsResult 
         }
     };
     let pairs = (1..=nodes).flat_map(|from| (1..=nodes).map(move |to| (from, to)));
-    PathsResult {
+    let mut result = PathsResult {
+        consequence: Consequence::Note,
         drill: None,
         schema: "",
         cluster: "a \"b\"".to_owned(),
@@ -28,8 +30,10 @@ fn result(nodes: usize, state_of: fn(usize, usize) -> PathState) -> PathsResult 
         paths: pairs.filter(|(from, to)| from != to).map(path).collect(),
         could_take_over: None,
         warnings: Vec::new(),
-        not_checked: vec!["the hosts of your applications".to_owned()],
-    }
+        not_checked: vec![Unchecked::new(UncheckedKind::ApplicationHosts, "the hosts of your applications")],
+    };
+    result.conclude(false);
+    result
 }
 
 #[test]
@@ -40,13 +44,66 @@ fn each_format_has_the_closed_and_the_unknown_paths() {
         _ => PathState::Open,
     });
     result.could_take_over = Some(vec!["db3".to_owned()]);
-    result.warnings = vec![netsplit_paths::Warning::new(WarningKind::Lag, "db2 does not stream.".to_owned())];
+    result.warnings = vec![Warning::new(WarningKind::Health, "db2 does not stream.".to_owned())];
     let formats = [
         terminal(&result, false, 80, Paint::Plain),
         in_a_line(&result),
         assert_exposition(|| exposition(&result)),
     ];
     insta::assert_snapshot!(formats.join("\n"));
+}
+
+#[test]
+fn the_first_sentence_agrees_with_the_exit_code() {
+    type Change = fn(&mut PathsResult);
+    fn warn(result: &mut PathsResult, kind: WarningKind) {
+        result.warnings.push(Warning::new(kind, "Look.".to_owned()));
+    }
+    let (open, not_ready) = ("All 2 paths are open.", "The cluster is not ready for a failover.");
+    let unseen = "netsplit could not see all that a failover needs.";
+    let cases: [(Change, bool, Consequence, &str); 8] = [
+        (|_| {}, true, Consequence::Note, open),
+        (|result| warn(result, WarningKind::Lag), false, Consequence::Note, open),
+        (
+            |result| warn(result, WarningKind::Lag),
+            true,
+            Consequence::Harm,
+            "There is a warning, which `--strict` does not accept.",
+        ),
+        (|result| warn(result, WarningKind::Primary), false, Consequence::Harm, not_ready),
+        (|result| warn(result, WarningKind::HealthUnseen), false, Consequence::Unknown, unseen),
+        (|result| result.not_checked[0].kind = UncheckedKind::Members, true, Consequence::Unknown, unseen),
+        (
+            |result| {
+                result.drill = Some(Drill {
+                    primary_site: None,
+                    standby_site: None,
+                    behind_bytes: None,
+                    could_work: None,
+                })
+            },
+            false,
+            Consequence::Unknown,
+            unseen,
+        ),
+        (
+            |result| {
+                warn(result, WarningKind::HealthUnseen);
+                result.paths[0].state = PathState::Refused;
+            },
+            false,
+            Consequence::Harm,
+            "1 of 2 paths is closed.",
+        ),
+    ];
+    for (change, is_strict, consequence, sentence) in cases {
+        let mut result = result(2, |_, _| PathState::Open);
+        change(&mut result);
+        result.conclude(is_strict);
+        let text = terminal(&result, false, 80, Paint::Plain);
+        assert_eq!((result.consequence, text.lines().next()), (consequence, Some(sentence)), "{text}");
+        assert_eq!(in_a_line(&result).starts_with("all 2 paths"), consequence == Consequence::Note);
+    }
 }
 
 #[test]
@@ -57,14 +114,14 @@ fn open_paths_are_not_green_below_a_warning() {
             .contains(&Paint::Colors.tone("All 2 paths are open.", tone))
     };
     assert!(has_tone(&result, Tone::Good));
-    result.warnings.push(netsplit_paths::Warning::new(WarningKind::Lag, "db2 lags.".to_owned()));
+    result.warnings.push(Warning::new(WarningKind::Lag, "db2 lags.".to_owned()));
     assert!(has_tone(&result, Tone::Change));
 }
 
 #[test]
 fn the_list_of_all_paths_stands_before_the_summary() {
     let mut result = result(2, |from, _| if from == 1 { PathState::Open } else { PathState::Refused });
-    result.not_checked.push("the backups".to_owned());
+    result.not_checked.push(Unchecked::new(UncheckedKind::Limits, "the backups"));
     insta::assert_snapshot!(terminal(&result, true, 80, Paint::Plain));
 }
 

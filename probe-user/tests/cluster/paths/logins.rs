@@ -82,10 +82,9 @@ fn a_login_goes_through_each_pooler_and_a_stopped_server_keeps_its_paths() {
     cluster.lab.patronictl(&["pause", "--wait"]);
     let (paused, code) = cluster.result(&[]);
     assert!(
-        code == 0 && paused["warnings"][0].as_str().unwrap().starts_with("Maintenance mode"),
+        code == 1 && paused["warnings"][0].as_str().unwrap().starts_with("Maintenance mode"),
         "{paused:#}"
     );
-    assert_eq!(cluster.result(&["--strict"]).1, 1);
     cluster.lab.patronictl(&["resume", "--wait"]);
 
     let holder = cluster.lab.address_holders()[0];
@@ -138,17 +137,41 @@ fn a_wrong_password_costs_one_failed_login() {
 }
 
 #[test]
+fn a_stale_password_for_replication_is_found_without_a_failed_login() {
+    let cluster = Cluster::up("stale", &[]);
+    let query = "SELECT rolpassword FROM pg_authid WHERE rolname = 'replicator'";
+    let right = cluster.ask(&cluster.primary, query).unwrap();
+    for (change, denied) in [
+        ("PASSWORD 'changed-last-month'".to_owned(), 6),
+        (format!("PASSWORD '{right}'"), 0),
+        ("VALID UNTIL '2001-01-01'".to_owned(), 6),
+        ("VALID UNTIL 'infinity' NOLOGIN".to_owned(), 6),
+        ("LOGIN".to_owned(), 0),
+    ] {
+        cluster.ask(&cluster.primary, &format!("ALTER ROLE replicator {change}")).unwrap();
+        poll_until(&change, || {
+            let states = cluster.findings("state");
+            states.len() == denied && states.iter().all(|line| line.ends_with(":5432 denied"))
+        });
+    }
+    assert_eq!(cluster.failed_logins(), 0);
+}
+
+#[test]
 fn a_list_of_poolers_reports_old_roles_after_a_switchover() {
     let cluster = Cluster::up("old-role", &["client.route=hosts", "cluster.pgbouncer=true"]);
     let (before, code) = cluster.result(LOG_IN);
-    assert!(code == 0 && before["warnings"][0].as_str().unwrap().contains("`RECONNECT`"), "{before:#}");
+    assert!(code == 1 && before["warnings"][0].as_str().unwrap().contains("`RECONNECT`"), "{before:#}");
     let next = &cluster.standbys[0];
     cluster.lab.patronictl(&["switchover", "--force", "--candidate", next]);
-    poll_until("the switchover", || cluster.is_primary(next) && cluster.result(&[]).1 == 0);
+    poll_until("the switchover", || {
+        cluster.is_primary(next)
+            && cluster.result(&[]).0["could_take_over"].as_array().is_some_and(|able| able.len() == 2)
+    });
     let (after, code) = cluster.result(LOG_IN);
     assert!(code == 1 && after.to_string().contains(&format!("reports an old role of {next}")), "{after:#}");
     assert!(!cluster.client_writes());
     cluster.lab.heal(Duration::from_mins(2), &|| false).unwrap();
     assert!(cluster.client_writes());
-    assert_eq!(cluster.result(LOG_IN).1, 0);
+    assert!(!cluster.result(LOG_IN).0.to_string().contains("reports an old role"));
 }

@@ -88,7 +88,8 @@ impl Cluster {
         let paths = result["paths"].as_array().unwrap().clone();
         let not_open = paths.iter().filter(|path| path["state"] != "open");
         let code = not_open.map(|path| if path["state"] == "unknown" { 3 } else { 1 }).min().unwrap_or(0);
-        assert_eq!(exit_code, code, "{result:#}");
+        let has_warning = result["warnings"] != serde_json::json!([]);
+        assert!(exit_code == code || has_warning && exit_code != 0 && code != 1, "{result:#}");
         paths
     }
 

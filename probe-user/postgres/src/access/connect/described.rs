@@ -39,6 +39,7 @@ pub(in crate::access) fn described(
     Ok(ClientRoute {
         hosts: Endpoint::of_hosts(read.hosts()),
         looks_for_primary: matches!(read.wanted, SessionKind::ReadWrite | SessionKind::Primary),
+        names_user: read.user.is_some(),
         unused_passfile: client.as_ref().ok().and_then(|(_, why)| why.clone()),
         logins: client.and_then(|(destination, _)| logins(text, &settings, &read, &destination, operator)),
     })

@@ -40,6 +40,7 @@ use netsplit_model::{
         AheadOfSource, Inside, InsideState, LogicalSlots, NodeRole, ServerLine, SmartShutdown, Source,
         Standbys, Streaming, TimelineHistory, Trouble, WalPosition, WalReceiver, WalReplay,
     },
+    paths::WalFacts,
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
 
@@ -136,6 +137,25 @@ pub(crate) async fn role_of(node: &Node, access: &Access) -> NodeRole {
         Ok(_) => NodeRole::Unknown("its Unix socket is unknown".to_owned()),
         Err(why) => NodeRole::Unknown(why.clone()),
     }
+}
+
+/// Makes the observer's query once, in the session of `netsplit paths`.
+pub(crate) async fn wal_facts(node: &Node, session: &PostgresSession, limit: Duration) -> Result<WalFacts, String> {
+    session.run_within(limit, &format!("{PREPARE}, {IS_AHEAD_OF_SOURCE}")).await?;
+    let rows = session.run_within(limit, LOOK).await?;
+    let Some((inside, _, standbys)) = rows.first().and_then(read) else {
+        return Err("netsplit cannot read its state of replication".to_owned());
+    };
+    Ok(WalFacts {
+        timeline: inside.timeline,
+        history: history_of(inside.timeline, node, session).await,
+        standbys,
+        is_ahead_of_source: is_ahead_of_source(&rows[0]),
+    })
+}
+
+fn is_ahead_of_source(row: &SimpleQueryRow) -> bool {
+    row.try_get(12).ok().flatten() == Some("t")
 }
 
 pub(crate) async fn first_column(node: &Node, access: &Access, sql: &str) -> Result<Vec<String>, String> {
@@ -311,7 +331,7 @@ impl PostgresInside {
             self.slots
                 .saw(LogicalSlots(slots.unwrap_or_default().split_whitespace().map(str::to_owned).collect()));
         }
-        let is_ahead = row.try_get(12).ok().flatten() == Some("t");
+        let is_ahead = is_ahead_of_source(row);
         if is_ahead || self.ahead.is_known() {
             self.ahead.saw(AheadOfSource(is_ahead));
         }

@@ -163,7 +163,7 @@ impl<'c> Comparison<'c> {
         let of_psql = self.psql(&self.case.text_for(entries[place]), false);
         let begun = try_one(Handshake::ClientLogin(login.clone()));
         let whole = try_one(Handshake::WholeLogin { login, password });
-        // On a busy machine, the three seconds of `paths` can run out.
+        // On a busy machine, the patience of `paths` can run out.
         if [&begun.0, &whole.0].contains(&&Outcome::Stalled) {
             return Ok(false);
         }

@@ -1,0 +1,146 @@
+//! Asks the check of health that runs, `doctor` and `watch` use. Their observers fill a `View` over time. `paths` starts none, because
+//! they log in again and again, so it fills the view with its one look at each node.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    cluster::KnownCluster,
+    settings::Settings,
+    warning::{Warning, WarningKind},
+};
+use netsplit_model::{
+    cluster::Server,
+    document::in_a_row,
+    events::{Inside, NodeRole, WalReceiver},
+    paths::PostgresFacts,
+};
+use netsplit_record::{ClusterLack, View};
+
+#[derive(Default)]
+pub(crate) struct Health {
+    pub(crate) warnings: Vec<Warning>,
+    /// The nodes that are seen to lack something.
+    pub(crate) unfit: BTreeSet<String>,
+}
+
+pub(crate) fn health(cluster: &KnownCluster, settings: &Settings) -> Health {
+    let mut health = Health::default();
+    if !cluster.inventory.profile().knows(Server::Postgres) {
+        return health;
+    }
+    let view = view(cluster, settings);
+    let nodes: Vec<_> = settings.nodes.iter().map(String::as_str).collect();
+    for lack in view.cluster_lacks(&nodes) {
+        health.warnings.extend(warning_of(&lack, cluster, settings));
+    }
+    // The Patroni of a node that is no primary can claim the lead, too.
+    if health.warnings.is_empty() && cluster.has_patroni() && settings.primary.is_none() {
+        health.warnings.extend(without_primary(cluster, settings));
+    }
+    for node in nodes {
+        health.warnings.extend(why_unseen(cluster, node));
+        // The view of the whole pair has the source of a site's leader, too.
+        if cluster.is_a_site() && settings.is_primary(node) {
+            continue;
+        }
+        for lack in view.lacks_of_node(node) {
+            health.unfit.insert(node.to_owned());
+            health
+                .warnings
+                .push(Warning::new(WarningKind::Health, format!("{node} is not healthy: {lack}.")));
+        }
+    }
+    health
+}
+
+fn view(cluster: &KnownCluster, settings: &Settings) -> View {
+    let mut view = View { kind: cluster.inventory.kind(), ..View::default() };
+    view.set_up(&settings.setup);
+    for node in &settings.nodes {
+        match cluster.postgres(node) {
+            Some(postgres) => add_postgres(&mut view, node, postgres),
+            None => drop(view.unseen.insert(node.clone())),
+        }
+    }
+    view.leader = settings.primary.clone().map(Some);
+    if cluster.has_patroni() {
+        add_patroni(&mut view, cluster, settings);
+    }
+    view
+}
+
+fn add_postgres(view: &mut View, node: &str, postgres: &PostgresFacts) {
+    let (wal, in_recovery) = (&postgres.wal, !postgres.is_primary);
+    // `default_transaction_read_only` has a warning of its own, also on a standby.
+    let inside = Inside { in_recovery, read_only: in_recovery, timeline: wal.timeline };
+    view.inside.insert(node.to_owned(), Some(inside));
+    view.roles.take(node, if in_recovery { &NodeRole::Follower } else { &NodeRole::Leader });
+    let receiver = if postgres.is_receiving { WalReceiver::Streaming } else { WalReceiver::NotStreaming };
+    view.receivers.insert(node.to_owned(), Some(receiver));
+    view.replication.insert(node.to_owned(), Some(wal.standbys.clone()));
+    if let Some(history) = &wal.history {
+        view.histories.insert(node.to_owned(), history.clone());
+    }
+    if wal.is_ahead_of_source {
+        view.ahead_of_source.insert(node.to_owned());
+    }
+}
+
+fn add_patroni(view: &mut View, cluster: &KnownCluster, settings: &Settings) {
+    if let Some(listing) = cluster.patronis().find(|patroni| patroni.list.is_some()) {
+        let leader = listing.members.iter().find(|(_, member)| member.is_leader);
+        view.leader = Some(leader.map(|(name, _)| name.clone()));
+        view.list.clone_from(&listing.list);
+    }
+    // Only the list says which standby is synchronous.
+    view.synchronous_mode &= view.list.is_some();
+    // Only in a standby cluster does Patroni call a node in recovery the leader.
+    let leads_in_recovery = |node: &String| {
+        cluster.patroni(node).is_some_and(|patroni| patroni.own.is_leader)
+            && cluster.postgres(node).is_some_and(|postgres| !postgres.is_primary)
+    };
+    view.standby_cluster = settings.is_standby_cluster() || settings.primary.iter().any(leads_in_recovery);
+}
+
+fn warning_of(lack: &ClusterLack, cluster: &KnownCluster, settings: &Settings) -> Option<Warning> {
+    let kind = match lack {
+        ClusterLack::NoLeader | ClusterLack::LeaderKeyUnread => return without_primary(cluster, settings),
+        ClusterLack::SeveralLeaders { nodes } | ClusterLack::SeveralWritable { nodes } => {
+            let text = format!("Several nodes are primaries: {}.", in_a_row(nodes, "and"));
+            return Some(Warning::new(WarningKind::Primary, text));
+        }
+        ClusterLack::LeaderKeyFree
+        | ClusterLack::LeaderOutsideInventory { .. }
+        | ClusterLack::NoStandbyLeader
+        | ClusterLack::WritableInStandbyCluster { .. }
+        | ClusterLack::WritableWithoutKey { .. }
+        | ClusterLack::LeaderNotWritable { .. } => WarningKind::Primary,
+        ClusterLack::EtcdSilent
+        | ClusterLack::NoPrimaryInProxy { .. }
+        | ClusterLack::NoSynchronousStandby => WarningKind::Health,
+    };
+    Some(Warning::new(kind, format!("The cluster is not healthy: {lack}.")))
+}
+
+/// A node that netsplit has not seen can be the primary.
+fn without_primary(cluster: &KnownCluster, settings: &Settings) -> Option<Warning> {
+    let is_primary = |node: &&String| cluster.postgres(node).is_some_and(|postgres| postgres.is_primary);
+    if settings.nodes.iter().filter(is_primary).count() > 1 {
+        return None;
+    }
+    Some(if settings.nodes.iter().all(|node| cluster.has_seen_servers(node)) {
+        Warning::new(WarningKind::Primary, "The cluster has no single primary.".to_owned())
+    } else {
+        Warning::new(WarningKind::PrimaryUnseen, "netsplit sees no single primary now.".to_owned())
+    })
+}
+
+/// The paths already say that a server is down, or that netsplit cannot enter its machine.
+fn why_unseen(cluster: &KnownCluster, node: &str) -> Option<Warning> {
+    let why = cluster.facts(node)?.postgres.as_ref()?.as_ref().err()?;
+    if !cluster.listens(node, cluster.inventory.node(node)?.postgres_port) {
+        return None;
+    }
+    let text = format!("netsplit does not know whether {node} is healthy: it cannot ask PostgreSQL ({why}).");
+    Some(Warning::new(WarningKind::HealthUnseen, text))
+}

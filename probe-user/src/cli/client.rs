@@ -4,6 +4,8 @@ use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 
 use miette::{IntoDiagnostic, Report, bail, miette};
 
+use netsplit_model::consequence::Consequence;
+
 use super::{
     ExitCode, apply,
     interrupt::Interrupt,
@@ -93,13 +95,15 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
         tried => tried?,
     };
     args.format.print_wrapped(&tried, |_| tried.text(width()))?;
-    Ok(if tried.has_failed() {
-        ExitCode::ExpectationFailed
+    // A case is unknown if its fault did not meet the program as planned. That takes nothing from the failure of another case.
+    let consequence = if tried.has_failed() {
+        Consequence::Harm
     } else if tried.has_unknown() {
-        ExitCode::RunInvalid
+        Consequence::Invalid
     } else {
-        ExitCode::Success
-    })
+        Consequence::Note
+    };
+    Ok(ExitCode::of_findings([consequence]))
 }
 
 impl Args {

@@ -36,6 +36,7 @@ use netsplit_lab::Options;
 use netsplit_model::{
     application::Application,
     cluster::Inventory,
+    consequence::Consequence,
     cut::BackendChoice,
     document::{self, FileKind},
 };
@@ -321,14 +322,17 @@ fn exit_code(comparison: &Comparison) -> ExitCode {
     let (counted, _) = comparison.counted();
     let planned = comparison.cells.len() * comparison.repeat as usize;
     if comparison.interrupted {
-        ExitCode::Interrupted
-    } else if runs.any(|run| run.verdict == Some(RunVerdict::Invalid)) {
-        ExitCode::RunInvalid
-    } else if counted < planned {
-        ExitCode::HostCannot
-    } else {
-        ExitCode::Success
+        return ExitCode::Interrupted;
     }
+    // A comparison asks how its variants differ, so harm in a run is an answer.
+    let mut findings = Vec::new();
+    if runs.any(|run| run.verdict == Some(RunVerdict::Invalid)) {
+        findings.push(Consequence::Invalid);
+    }
+    if counted < planned {
+        findings.push(Consequence::Unknown);
+    }
+    ExitCode::of_findings(findings)
 }
 
 /// A line for each finished run. On a terminal, a progress bar is below the lines.

@@ -25,6 +25,7 @@ use netsplit_model::{
     agent::{Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Target},
+    consequence::Consequence,
     cut::{BackendChoice, CutStatus},
     document::{QuotedText, TextPosition},
     explain::{
@@ -129,7 +130,25 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if let Err(misplaced) = check_whereabouts(cluster.iter().flat_map(Inventory::machines)) {
         say(&format!("{misplaced}: `netsplit apply` refuses to cut it from here"));
     }
-    Ok(ExitCode::Success)
+    let mut findings = Vec::new();
+    // A node that is not on this machine at all has been named above.
+    for (host, why) in roles.hosts_with_unknown_addresses().filter(|(host, _)| !host.is_here()) {
+        say(&format!("the further addresses of {host} are unknown, and are left out: {why}"));
+        findings.push(consequence_of_unknown_addresses(&packets, cluster.as_ref()));
+    }
+    Ok(ExitCode::of_findings(findings))
+}
+
+/// The picture has only the addresses in the inventory. But a packet with another address can belong to a host that gave no answer.
+fn consequence_of_unknown_addresses(packets: &[Packet], cluster: Option<&Inventory>) -> Consequence {
+    let machines = cluster.map_or_default(Inventory::machines);
+    let known: Vec<_> = machines.iter().flat_map(|machine| machine.addresses()).collect();
+    let mut addresses = packets.iter().flat_map(|packet| [packet.source, packet.destination]);
+    if addresses.all(|address| address.is_loopback() || known.contains(&address)) {
+        Consequence::Note
+    } else {
+        Consequence::Unknown
+    }
 }
 
 fn explain_reach(args: &Args, plan: &Plan, parties: &[Party], by_site: Option<BySite>) -> miette::Result<()> {

@@ -40,7 +40,7 @@ use netsplit_report::hunt::{closing, details, warned, write};
     netsplit hunt --system policies/systems/redis-sentinel.toml --for 10m\n  \
     netsplit hunt --cluster staging.toml --may-destroy pg-staging\n  \
     netsplit hunt --lab fast --out runs/20261220T120000Z-hunt --for 1h\n\n\
-    Exit codes: 0 no finding, 1 findings, 3 no run could be made and judged, 130 interrupted")]
+    Exit codes: 0 no finding, 1 findings, 3 no finding, but a run could not be made or judged, 130 interrupted")]
 pub(super) struct Args {
     /// How long to look.
     #[arg(long = "for", value_name = "SPAN", default_value = "30m", value_parser = span)]
@@ -137,11 +137,7 @@ pub(super) fn show(
         super::output::say(&line);
     }
     say_reports(directory, &["report.html", "report.md", "result.json", "finds"]);
-    Ok(match (result.runs, result.finds.len()) {
-        (0, _) => ExitCode::HostCannot,
-        (_, 0) => ExitCode::Success,
-        _ => ExitCode::ExpectationFailed,
-    })
+    Ok(ExitCode::of_findings([result.consequence()]))
 }
 
 /// Shows what is tried, the worst so far, and the time left.

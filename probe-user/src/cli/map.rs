@@ -27,7 +27,7 @@ use netsplit_judge::folder::ResultKind;
 use netsplit_judge::{
     crew::{ClusterPool, about},
     map::{
-        self, CutResult, LeaderLoss, MapError, MapListener, MapNotice, MapPool, MapResult, MapSettings,
+        self, LeaderLoss, MapError, MapFinding, MapListener, MapNotice, MapPool, MapResult, MapSettings,
         Shape, Tier, Times, action_name,
     },
 };
@@ -57,10 +57,10 @@ const BUSY_PACE: Duration = Duration::from_millis(700);
     netsplit map --system etcd --out runs/etcd\n  \
     netsplit map --cluster staging.toml --list\n  \
     netsplit map --cluster staging.toml --may-destroy pg-staging --for 8h\n\n\
-    Exit codes: 0 no cut was seen to hurt by itself, 1 one does, 3 no run could be judged, 130 interrupted")]
+    Exit codes: 0 no cut hurts, 1 one hurts now or at the next failover, 3 one is unknown or was not tried, 130 interrupted")]
 pub(super) struct Args {
-    /// Print the flows, the cuts and the expected time, and make no fault. netsplit's clients write for some seconds.
-    #[arg(long, conflicts_with = "out")]
+    /// Print the flows, the cuts and the expected time, and make no fault. netsplit's clients write for some seconds. Nothing is stored.
+    #[arg(long)]
     list: bool,
     /// Begin no run after this time. If not given, the map ends when its tiers are complete.
     #[arg(long = "for", value_name = "SPAN", value_parser = span)]
@@ -68,7 +68,7 @@ pub(super) struct Args {
     /// Which groups of tests to run; a resumed map keeps its own. By default flows and links, and on labs also failovers. `all` is added with --for, or if it has no more tests than links.
     #[arg(long, value_enum, value_name = "TIER", value_delimiter = ',')]
     tiers: Vec<TierName>,
-    /// Exit with 3 instead of 0 if a cut is unknown or was not tried. The tier `all` counts only if --tiers names it.
+    /// Changes nothing: a cut that is unknown or was not tried always gives the exit code 3.
     #[arg(long, conflicts_with = "list")]
     require_complete: bool,
     /// Let each cut last longer, to see harm that comes late. A cut is never shorter than the limit of an outage.
@@ -117,7 +117,8 @@ impl From<TierName> for Tier {
 }
 
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
-    refuse_taken(args.out.as_deref(), ResultKind::Map)?;
+    let out = if args.list { None } else { args.out.as_deref() };
+    refuse_taken(out, ResultKind::Map)?;
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came();
     let processors = u32::try_from(thread::available_parallelism().map_or(1, NonZero::get)).unwrap_or(1);
@@ -127,7 +128,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         args.labs.unwrap_or((if is_busy { BUSY_LABS } else { CALM_LABS } * processors).min(MOST_USUAL_LABS));
     let (mut labs, _occupied) = args.cluster.labs("map", Some(count), args.backend, &stop)?;
     let is_lab = labs[0].is_lab();
-    let directory = directory(args.out.as_deref(), "map");
+    let directory = directory(out, "map");
     applications::refuse_mistakes(&labs[0].applications, &cluster)?;
     map::check(&cluster, is_lab, &directory)?;
     if !args.list {
@@ -174,17 +175,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let result = map::run(&settings, &directory, &mut pools, &stop, &mut progress).map_err(failed)?;
     write(&directory, &result)?;
     drop(progress);
-    let mut code = show(&result, &directory, args.format, verbose)?;
-    let required =
-        result.tiers.iter().filter(|tier| tier.is_named || tier.is_wanted && tier.tier != Tier::All);
-    let mut required = required.map(|tier| tier.tier);
-    if args.require_complete
-        && code == ExitCode::Success
-        && let Some(tier) = required.find(|tier| !result.has_all_results(*tier))
-    {
-        say(&format!("the tier `{}` has cuts without a result", tier.name()));
-        code = ExitCode::HostCannot;
-    }
+    let code = show(&result, &directory, args.format, verbose)?;
     applications::say_how_to_repeat(&labs[0].applications);
     if result.tiers.iter().any(|tier| tier.is_wanted && !result.complete.contains(&tier.tier)) {
         say(&format!("to go on, repeat the command with `--out {}`", shell::word(&directory)));
@@ -210,13 +201,17 @@ pub(super) fn show(
         if verbose { details(result, paint, width()) + &summary } else { summary }
     })?;
     say_reports(directory, &["report.html", "report.md", "result.json", "cuts"]);
-    Ok(if result.cuts.iter().any(CutResult::is_a_find) {
-        ExitCode::ExpectationFailed
-    } else if result.cuts.iter().any(|cut| cut.harm.is_some()) {
-        ExitCode::Success
-    } else {
-        ExitCode::HostCannot
-    })
+    let findings = result.findings();
+    let code = ExitCode::of_findings(findings.iter().map(MapFinding::consequence));
+    // Beside harm, the summary says enough.
+    if code == ExitCode::HostCannot {
+        for finding in findings {
+            if let MapFinding::Incomplete(tier) = finding {
+                say(&format!("the tier `{}` has cuts without a result", tier.name()));
+            }
+        }
+    }
+    Ok(code)
 }
 
 /// Shows the result of each run, how many cuts are done, and the time left.

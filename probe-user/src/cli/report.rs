@@ -18,7 +18,10 @@ use netsplit_judge::{
     folder::ResultKind,
     verdict::rebuild,
 };
-use netsplit_model::document::{self, FileKind};
+use netsplit_model::{
+    consequence::Consequence,
+    document::{self, FileKind},
+};
 use netsplit_report::{
     against, before_summary, exposition, is_writable, prometheus::Dialect, suite, trace_events, write,
 };
@@ -124,7 +127,7 @@ fn against_earlier(new: &Path, old: &Path, format: Format) -> miette::Result<Exi
     };
     let found = changes(&Side::read(new)?, &Side::read(old)?)?;
     format.print_wrapped(&found, |paint| against::terminal(&found, paint))?;
-    Ok(if found.worse { ExitCode::ExpectationFailed } else { ExitCode::Success })
+    Ok(ExitCode::of_findings(found.worse.then_some(Consequence::Harm)))
 }
 
 fn of_run(directory: &Path, format: Format) -> miette::Result<ExitCode> {

@@ -57,7 +57,7 @@ const MOST_LABS: u32 = 16;
   netsplit tune --like inventory.toml --outage 35s --survive 5s
   netsplit tune --lab default --outage 40s --survive 8s --no-lost-writes
 
-Exit codes: 0 settings meet the goals, 1 none were found, 3 the tuning could not be finished, 130 interrupted")]
+Exit codes: 0 settings meet the goals, 1 none were found, 3 the tuning is not finished or the cluster has another DCS than etcd, 130 interrupted")]
 pub(super) struct Args {
     #[command(flatten)]
     like: LikeArgs,
@@ -323,9 +323,5 @@ fn show(answer: &Answer, format: Format, verbose: bool) -> miette::Result<ExitCo
             print(&format!("    {line}\n"))?;
         }
     }
-    Ok(match answer.state {
-        State::Found => ExitCode::Success,
-        State::NotFound | State::Excluded => ExitCode::ExpectationFailed,
-        State::Unfinished => ExitCode::HostCannot,
-    })
+    Ok(ExitCode::of_findings([answer.consequence()]))
 }

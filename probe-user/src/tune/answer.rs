@@ -10,7 +10,7 @@ use super::{
     row::{COLUMNS, LEGEND, Row, outage},
     search::{Measured, Next, Search},
 };
-use netsplit_model::{clock::in_seconds, cluster::lab_setting::EtcdTimeouts};
+use netsplit_model::{clock::in_seconds, cluster::lab_setting::EtcdTimeouts, consequence::Consequence};
 use netsplit_report::{Paint, table::ruled};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -144,6 +144,15 @@ impl Answer {
         answer.summary.extend(losses_of_other_candidates(&measured));
         answer.summary.extend(undecided_runs(&measured));
         Self { measured, ..answer }
+    }
+
+    /// Returns what the answer says of the goals. A lab copy has etcd, so it does not show the times with another store.
+    pub(crate) fn consequence(&self) -> Consequence {
+        match self.state {
+            State::Found if self.question.other_store.is_none() => Consequence::Note,
+            State::Found | State::Unfinished => Consequence::Unknown,
+            State::NotFound | State::Excluded => Consequence::Harm,
+        }
     }
 
     /// Adds the command that runs this scenario, a word for the shell, if there are settings to confirm.

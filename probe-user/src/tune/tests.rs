@@ -275,6 +275,22 @@ fn a_confirmation_needs_both_leaders_on_one_machine() {
 }
 
 #[test]
+fn only_settings_that_were_measured_with_the_cluster_s_store_are_good() {
+    use netsplit_model::{cluster::Store, consequence::Consequence};
+    for (state, other_store, consequence) in [
+        (State::Found, None, Consequence::Note),
+        (State::Found, Some(Store::Consul), Consequence::Unknown),
+        (State::Unfinished, None, Consequence::Unknown),
+        (State::NotFound, None, Consequence::Harm),
+        (State::Excluded, None, Consequence::Harm),
+    ] {
+        let mut answer = Answer::of(&search(40.0, 5.0, false));
+        (answer.state, answer.question.other_store) = (state, other_store);
+        assert_eq!(answer.consequence(), consequence, "{state:?} with {other_store:?}");
+    }
+}
+
+#[test]
 fn a_verdict_for_another_store_promises_no_time() {
     let mut question = search(5.0, 3.0, false).question;
     question.other_store = Some(netsplit_model::cluster::Store::Zookeeper);

@@ -23,7 +23,12 @@ fn a_hunt_goes_on_in_its_directory() {
         if result.runs == 0 {
             spoiled::end_test("the lab was not up before the time of the hunt was over");
         }
-        assert_eq!(said.status.code(), Some(i32::from(!result.finds.is_empty())), "{said:?}");
+        let code = if result.finds.is_empty() && result.errors > 0 {
+            3
+        } else {
+            i32::from(!result.finds.is_empty())
+        };
+        assert_eq!(said.status.code(), Some(code), "{said:?}");
         result.runs
     };
     let first = hunt();

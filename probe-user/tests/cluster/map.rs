@@ -57,7 +57,9 @@ while True:
 #[test]
 fn the_list_has_short_connections_datagrams_and_lo_but_no_observer() {
     let (name, folder) = (Name::new("flows"), tempfile::tempdir().unwrap());
-    let output = map(&name, &write(folder.path(), "known.toml", KNOWN_FLOWS), &["--list"]);
+    write(folder.path(), "events.jsonl", "{}\n");
+    let taken = folder.path().to_str().unwrap();
+    let output = map(&name, &write(folder.path(), "known.toml", KNOWN_FLOWS), &["--list", "--out", taken]);
     assert_eq!(output.code, Some(0), "{output:?}");
     let flows =
         output.out.lines().filter(|line| line.starts_with("  ") && line.contains('→') && !line.contains('*'));

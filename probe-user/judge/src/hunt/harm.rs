@@ -70,7 +70,7 @@ impl HarmKind {
     }
 }
 
-/// A stored hunt groups its runs by their stories, so this text cannot change.
+/// A story that only stored hunts have. They group their runs by their stories, so this text cannot change.
 const LOST_ELSEWHERE: &str = "Acknowledged writes are gone, but only those of clients that do not count";
 
 impl Harm {
@@ -102,11 +102,8 @@ impl Harm {
         worst.or_else(|| Self::of_uncounted_clients(result))
     }
 
-    /// Holds the clients that do not count against the limits of those that do.
+    /// Holds the clients that do not count against the limit of an outage.
     fn of_uncounted_clients(result: &RunResult) -> Option<Self> {
-        if has_lost_elsewhere(result) {
-            return Some(Self { kind: HarmKind::LostWrites, story: LOST_ELSEWHERE.to_owned() });
-        }
         let most = result.figures.outage.limit?;
         let story = "A client without a timeout hung, while others could write".to_owned();
         result
@@ -148,15 +145,6 @@ fn story(broken: &Criterion<'_>, result: &RunResult, groups: &[Group<'_>], hunte
             kind.row().limit.map_or("", |limit| limit.key)
         )),
     }
-}
-
-/// Returns whether all clients together lost more writes than are acceptable. If `lost_writes_anywhere` is set, the RPO has decided that.
-#[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
-fn has_lost_elsewhere(result: &RunResult) -> bool {
-    let accept = result.environment.as_ref().and_then(|on| on.accept.as_ref());
-    let lost: u64 = result.clients.iter().filter_map(|client| client.lost_writes).sum();
-    accept.is_none_or(|accept| accept.lost_writes_anywhere.is_none())
-        && result.figures.lost_writes.limit.is_some_and(|most| lost as f64 > most)
 }
 
 fn losing(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> String {

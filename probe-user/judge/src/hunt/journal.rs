@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{Harm, Recipe};
 use crate::folder::ResultKind;
 use crate::journal::{self, JournalError};
-use netsplit_model::events::Environment;
+use netsplit_model::events::{Environment, Revision};
 use netsplit_record::Figures;
 
 pub const JOURNAL: &str = ResultKind::Hunt.record();
@@ -25,6 +25,9 @@ pub enum HuntJournalEntry {
         /// The settings of the hunt.
         #[serde(rename = "plan")]
         settings: HuntSettings,
+        /// The number in the event `revision` of the runs. It is 0 in older journals.
+        #[serde(default)]
+        revision: u32,
     },
     /// The environment of the runs. netsplit writes this line once, after the first run.
     On(Box<Environment>),
@@ -93,6 +96,14 @@ impl Trial {
 
 pub fn read_journal(directory: &Path) -> Result<Vec<HuntJournalEntry>, JournalError> {
     journal::read(&directory.join(JOURNAL), |first| matches!(first, HuntJournalEntry::Begun { .. }))
+}
+
+/// Returns the revision with which the hunt first began. It decides what the hunt's recipes mean.
+pub(super) fn first_revision(entries: &[HuntJournalEntry]) -> u32 {
+    match entries.first() {
+        Some(HuntJournalEntry::Begun { revision, .. }) => *revision,
+        _ => Revision::CURRENT.number,
+    }
 }
 
 /// Returns the trials that are over, in the order in which they ended.

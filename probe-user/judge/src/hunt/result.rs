@@ -8,9 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, HuntSettings, RecipeCut, Trial, TrialOutcome,
-    finds, journal::tried, scenario::FindFacts, system::hunted,
+    finds,
+    journal::{first_revision, tried},
+    scenario::FindFacts,
+    system::hunted,
 };
-use netsplit_model::events::Environment;
+use crate::migration::with_topologies_of;
+use netsplit_model::{consequence::Consequence, events::Environment};
 use netsplit_record::{Accepted, Figure, FigureKind, Figures};
 
 /// What a hunt tried and found.
@@ -117,9 +121,22 @@ impl HuntResult {
             errors: trials.len() - outcomes.len(),
             time: Spent { steps_s, around_s: all_s - steps_s },
             pause_s: median_pause_s(&outcomes),
-            finds: numbered.map(|(number, found)| find(number, &found, environment)).collect(),
+            finds: numbered
+                .map(|(number, found)| find(number, &found, environment, first_revision(entries)))
+                .collect(),
             map: map(&trials),
             environment: environment.cloned(),
+        }
+    }
+
+    /// Returns what the hunt says of the cluster. It has no answer without a run, or beside a run that netsplit could not make or judge.
+    pub fn consequence(&self) -> Consequence {
+        if !self.finds.is_empty() {
+            Consequence::Harm
+        } else if self.runs == 0 || self.errors > 0 {
+            Consequence::Unknown
+        } else {
+            Consequence::Note
         }
     }
 }
@@ -144,7 +161,7 @@ impl<'j> Parts<'j> {
         let mut labs = 1;
         for entry in entries {
             match entry {
-                HuntJournalEntry::Begun { at, settings } => {
+                HuntJournalEntry::Begun { at, settings, .. } => {
                     parts.begun.get_or_insert(*at);
                     parts.settings.get_or_insert(settings);
                     earlier_parts_s = parts.took_s;
@@ -176,7 +193,7 @@ fn broken(figures: &Figures, harm: HarmKind) -> Option<(FigureKind, &Figure)> {
 }
 
 /// Describes the find with this number, from 1. `on` is the environment of the runs.
-fn find(number: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find {
+fn find(number: usize, found: &HarmTrials<'_>, on: Option<&Environment>, revision: u32) -> Find {
     let &HarmTrials { harm, smallest, did, ran, .. } = found;
     let worst = WorstRun::of(found);
     let facts = FindFacts {
@@ -187,6 +204,7 @@ fn find(number: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find
         outage: on.and_then(|on| on.accept.as_ref()?.outage),
         limit: accept_table(worst.figures, harm.kind),
     };
+    let scenario = hunted(on.and_then(|on| on.system.as_ref())).scenario(smallest, Some(&facts));
     Find {
         id: format!("{number:02}-{}", harm.kind.to_string().replace(' ', "-")),
         title: smallest.in_words(),
@@ -195,7 +213,7 @@ fn find(number: usize, found: &HarmTrials<'_>, on: Option<&Environment>) -> Find
         ran,
         figures: worst.figures.clone(),
         directory: worst.trial.directory(),
-        scenario: hunted(on.and_then(|on| on.system.as_ref())).scenario(smallest, Some(&facts)),
+        scenario: with_topologies_of(revision, scenario),
         variants: variants(found),
     }
 }
@@ -274,6 +292,18 @@ fn map(trials: &[Trial]) -> Vec<CutSummary> {
 mod tests {
     use super::*;
     use crate::hunt::sample;
+
+    #[test]
+    fn a_hunt_without_finds_is_good_only_if_each_run_has_a_result() {
+        let harmful = HuntResult::of("hunt", &sample());
+        assert_eq!(HuntResult { errors: 1, ..harmful.clone() }.consequence(), Consequence::Harm);
+        for (runs, errors, consequence) in
+            [(5, 0, Consequence::Note), (5, 1, Consequence::Unknown), (0, 0, Consequence::Unknown)]
+        {
+            let result = HuntResult { finds: Vec::new(), runs, errors, ..harmful.clone() };
+            assert_eq!(result.consequence(), consequence, "{runs} runs, {errors} errors");
+        }
+    }
 
     #[test]
     fn the_runs_of_a_killed_part_give_its_time() {

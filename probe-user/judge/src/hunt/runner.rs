@@ -9,8 +9,10 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome, journal::tried,
-    read_journal, system::hunted,
+    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome, Wait,
+    journal::{first_revision, tried},
+    read_journal,
+    system::hunted,
 };
 use crate::{
     crew::{
@@ -18,14 +20,17 @@ use crate::{
         search::{self, Cause, NoOutcome, Searching, TrialRun},
     },
     journal::{Journal, JournalError},
-    verdict::{RunResult, name},
+    migration::with_topologies_of,
+    verdict::{Criterion, RunResult, name},
 };
 use netsplit_model::{
     cluster::{Inventory, healing_patience},
-    events::Event,
+    events::{Event, Revision},
     lock,
 };
-use netsplit_record::{FigureKind, first_fault, in_order, longest_wait_before};
+use netsplit_record::{
+    Accepted, FigureKind, OutageEnd, Severity, first_fault, in_order, longest_wait_before,
+};
 use netsplit_scenario::LabNeeds;
 
 /// The part of its time that a hunt spends on confirming and shrinking its finds.
@@ -77,7 +82,8 @@ pub fn run(
     } else {
         Journal::create(directory, JOURNAL)?
     };
-    journal.append(HuntJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone() })?;
+    let revision = Revision::CURRENT.number;
+    journal.append(HuntJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone(), revision })?;
     let trials = tried(journal.entries());
     let shared = Mutex::new(Shared { journal, trials, progress, broken: None });
     let hunt = Hunt { settings, directory, stop, began: Instant::now(), search: OnceLock::new(), shared };
@@ -157,16 +163,18 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
             .cloned()
             .ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let hunted = hunted(inventory.system_facts().as_ref());
+        let revision = first_revision(self.shared().journal.entries());
         let run = TrialRun {
-            scenario: &hunted.scenario(&trial.recipe, None),
+            scenario: &with_topologies_of(revision, hunted.scenario(&trial.recipe, None)),
             accept: &hunted.tolerable(inventory),
             directory: self.directory,
             id: &trial.directory(),
         };
         let (result, events) = run.on(pool, |full| _ = self.shared().broken.get_or_insert(full))?;
         let environment = result.environment.clone();
-        let outcome =
-            TrialOutcome::of(result, &events, inventory).map_err(|why| Cause::Unjudged.with(why))?;
+        let is_brief = trial.recipe.0.iter().any(|step| step.wait == Wait::Brief);
+        let outcome = TrialOutcome::of_recipe(result, &events, inventory, is_brief)
+            .map_err(|why| Cause::Unjudged.with(why))?;
         let mut shared = self.shared();
         let is_recorded =
             shared.journal.entries().iter().any(|entry| matches!(entry, HuntJournalEntry::On(_)));
@@ -196,17 +204,77 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
 impl TrialOutcome {
     /// Returns what a run on a cluster showed, or why it shows neither harm nor that there is none.
     #[doc(hidden)]
-    pub fn of(mut result: RunResult, events: &[Event], cluster: &Inventory) -> Result<Self, String> {
+    pub fn of(result: RunResult, events: &[Event], cluster: &Inventory) -> Result<Self, String> {
+        Self::of_recipe(result, events, cluster, false)
+    }
+
+    /// Does the same. A fault that `is_brief` is meant to end before the cluster reacts, so its end may also end the outage.
+    fn of_recipe(
+        mut result: RunResult,
+        events: &[Event],
+        cluster: &Inventory,
+        is_brief: bool,
+    ) -> Result<Self, String> {
         if let (None, Some(most)) = (cluster.accept.stranded, result.figures.outage.limit) {
             result.figures.limit_by_default(FigureKind::Stranded, most);
         }
         let harm = Harm::of(&result, events, cluster);
-        if let (None, Some(doubt)) = (&harm, result.doubt()) {
+        if harm.is_none()
+            && !(is_brief && is_only_cut_short(&result))
+            && let Some(doubt) = result.doubt()
+        {
             return Err(doubt);
         }
         let steps_s = result.steps.iter().filter_map(|step| Some(step.to_s? - step.from_s)).sum();
         let ordered = in_order(events);
         let pause_s = longest_wait_before(&ordered, first_fault(&ordered).unwrap_or_default()).as_secs_f64();
         Ok(Self { harm, figures: result.figures, steps_s, pause_s })
+    }
+}
+
+/// Returns whether netsplit saw a run to its end, and it leaves open only how long clients would have waited under a longer fault.
+fn is_only_cut_short(result: &RunResult) -> bool {
+    let figures = &result.figures;
+    let has_ended_with_fault = matches!(
+        figures.outage_end,
+        Some(OutageEnd::Revert | OutageEnd::Step { .. } | OutageEnd::Several { .. })
+    );
+    let is_seen = result.is_valid()
+        && result.grounds.gaps.is_empty()
+        && result.other_cuts.is_empty()
+        && figures.warnings.is_empty()
+        && figures.lost_writes.value.is_some();
+    let is_a_wait = |criterion: &Criterion<'_>| match criterion {
+        Criterion::Figure(row) => row.figure.value.is_some() && criterion.severity() >= Severity::Outage,
+        _ => false,
+    };
+    has_ended_with_fault && is_seen && result.assessment().judged(Accepted::Unknown).iter().all(is_a_wait)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hunt::made_up_system;
+    use netsplit_model::events::GapCause;
+    use netsplit_record::{app, story::Story};
+    use netsplit_scenario::Scenario;
+
+    #[test]
+    fn an_outage_that_ends_with_a_brief_fault_is_no_harm_if_it_was_seen_whole() {
+        let text = "title = 't'\nexpect = []\nstep = [{ wait = '1s' }]\naccept = { outage = '20s' }";
+        let scenario = Scenario::parse("s", "s", text).unwrap();
+        for (is_brief, has_gap, is_harmless) in
+            [(true, false, true), (false, false, false), (true, true, false)]
+        {
+            let mut story = Story::healthy().writing(-8.0, 0.0).applied(0.0, "pg1").hit(1.0, "pg1", 0.1, 9);
+            story = story.reverted(5.0, "pg1").writing(5.5, 30.0).rows(30.5, &[]);
+            if has_gap {
+                story = story.gap(10.0, Some(15.0), GapCause::Client, &app());
+            }
+            let events = story.over(31.0, 1, None).events;
+            let result = RunResult::of("1", &scenario, &events);
+            let outcome = TrialOutcome::of_recipe(result, &events, &made_up_system::cluster(), is_brief);
+            assert_eq!(outcome.as_ref().is_ok_and(|seen| seen.harm.is_none()), is_harmless, "{outcome:?}");
+        }
     }
 }

@@ -24,8 +24,6 @@ pub(super) fn of_a_run(own: &Accept, times: Times) -> Accept {
     let mut limits = own.clone();
     limits.outage = time(own.outage, times.outage_s);
     limits.recovery = time(own.recovery, times.after_s + times.recovery_s);
-    limits.split_brain.get_or_insert(TimeLimit::AtMost(Duration::ZERO));
-    limits.lost_writes_anywhere.get_or_insert(*limits.lost_writes.get_or_insert(CountLimit::AtMost(0)));
     limits
 }
 

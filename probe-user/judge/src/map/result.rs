@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     End, Layout, LeaderLoss, MapHarm, MapJournalEntry, MapTrial, Outcome, SeenFlow, Shape, Survey, Tier,
     Times,
+    finding::has_unaccepted_harm,
     journal::{last_settings, surveyed},
     runs::Runs,
     search::Search,
@@ -276,7 +277,7 @@ impl CutResult {
 
     /// Returns whether a run did harm that the inventory does not allow.
     pub fn is_a_find(&self) -> bool {
-        self.runs.iter().filter_map(MapTrial::decided).any(|outcome| !outcome.is_accepted)
+        has_unaccepted_harm(&self.runs)
     }
 }
 

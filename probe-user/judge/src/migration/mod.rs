@@ -1,7 +1,11 @@
 //! The one place that knows how older records differ from today's. A stored run keeps the defaults under which it ran.
 //!
-//! A record has the limits of its files as they were merged then, and its cuts as they were enforced. So the old order of limits and the
-//! old meaning of topologies need no code.
+//! A record has the limits of its files as they were merged then, and its cuts as they were enforced. So the old order of limits needs no
+//! code, and only a hunt needs the old meaning of topologies.
+
+mod topologies;
+
+pub(crate) use topologies::with_topologies_of;
 
 use netsplit_model::{
     accept::{Accept, Any, CountLimit, TimeLimit},

@@ -112,7 +112,11 @@ pub fn sample_of_a_system() -> Vec<HuntJournalEntry> {
         }))
     });
     let settings = HuntSettings { seed: 7, for_s: 180, labs: 1, by_chance: false };
-    let begun = HuntJournalEntry::Begun { at: jiff::Timestamp::UNIX_EPOCH, settings };
+    let begun = HuntJournalEntry::Begun {
+        at: jiff::Timestamp::UNIX_EPOCH,
+        settings,
+        revision: netsplit_model::events::Revision::CURRENT.number,
+    };
     let on = HuntJournalEntry::On(Box::new(environment(&cluster)));
     [begun, on].into_iter().chain(trials).chain([HuntJournalEntry::Ended { took_s: 180.0 }]).collect()
 }

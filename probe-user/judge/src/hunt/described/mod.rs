@@ -18,7 +18,7 @@ use super::{
     system::{Faults, Hunted},
 };
 use netsplit_model::{
-    accept::{Accept, CountLimit, TimeLimit},
+    accept::{Accept, TimeLimit},
     cluster::Inventory,
     system::{System, SystemFacts},
 };
@@ -46,7 +46,6 @@ impl Hunted for Described {
         let write = cluster.system.as_ref().map_or_default(System::timeout);
         let mut limits = cluster.accept.clone();
         limits.outage.get_or_insert(TimeLimit::AtMost(self.failover + write.max(self.failover / 2)));
-        limits.lost_writes_anywhere.get_or_insert(limits.lost_writes.unwrap_or(CountLimit::AtMost(0)));
         // The last step of a hunt's scenario waits for a healthy cluster.
         limits.recovery.get_or_insert(TimeLimit::Any);
         limits

@@ -49,6 +49,7 @@ pub fn sample() -> Vec<HuntJournalEntry> {
     let begun = HuntJournalEntry::Begun {
         at: jiff::Timestamp::UNIX_EPOCH,
         settings: HuntSettings { seed: 7, for_s: 300, labs: 2, by_chance: false },
+        revision: netsplit_model::events::Revision::CURRENT.number,
     };
     [begun].into_iter().chain(trials).chain([HuntJournalEntry::Ended { took_s: 300.0 }]).collect()
 }

@@ -1,5 +1,7 @@
 //! The tier `failovers`. The simulated cluster always chooses n2 if it can.
 
+use netsplit_model::consequence::Consequence;
+
 use super::*;
 use netsplit_judge::{
     map::{LeaderLoss, NextFailover},
@@ -57,6 +59,7 @@ fn a_cut_that_prevents_the_failover_is_latent_and_hidden() {
         "{found:#?}"
     );
     assert_eq!((&*result.cuts[0].title, &result.cuts[0].next_failover), (LEADER_ALONE, &None));
+    assert!(result.findings().contains(&map::MapFinding::HarmAtTheNextFailover));
     assert!(result.has_all_results(Tier::Failovers) && !result.has_all_results(Tier::All));
     assert!(
         found.runs[0].directory < result.cuts[1].runs[0].directory,
@@ -102,6 +105,25 @@ fn a_cluster_that_never_fails_over_gets_no_result() {
     let result = compare(&stuck, &stuck);
     assert!(result.cuts.iter().all(|cut| cut.next_failover.is_none()));
     assert!(result.failovers_without_cut.len() == 2 && !result.complete.contains(&Tier::Failovers));
+    assert!(result.findings().contains(&map::MapFinding::NoFailover));
+}
+
+#[test]
+fn a_map_is_good_only_when_each_cut_that_it_was_asked_for_has_a_result() {
+    let (folder, usual) = (tempfile::tempdir().unwrap(), Behaviour::default());
+    let whole = failovers(folder.path(), &[Tier::Failovers], &usual, &usual);
+    let gravest = |result: &MapResult| result.findings().iter().map(map::MapFinding::consequence).max();
+    assert_eq!(gravest(&whole), Some(Consequence::Note), "{:?}", whole.findings());
+
+    let mut entries = map::read_journal(folder.path()).unwrap();
+    for entry in &mut entries {
+        if let MapJournalEntry::Tried(trial) = entry
+            && trial.shape == whole.cuts[0].shape
+        {
+            (trial.outcome, trial.error) = (None, Some("the run is invalid".to_owned()));
+        }
+    }
+    assert_eq!(gravest(&MapResult::of("m", &entries)), Some(Consequence::Unknown));
 }
 
 #[test]

@@ -28,6 +28,7 @@ use netsplit_model::{
     },
     causes::in_a_line,
     cluster::{Inventory, Target},
+    consequence::Consequence,
     cut::{BackendChoice, PlannedHooks},
     events::{EventSink, NodeRole},
     policy::{Direction, NodePlan, PlannedRule},
@@ -173,12 +174,10 @@ fn paths(result: &PathsResult) -> Option<CheckResult> {
         return None;
     }
     let seen = netsplit_report::paths::in_a_line(result);
-    let risk = if !result.closed().is_empty() {
-        Risk::BreaksFailover
-    } else if !result.unknown().is_empty() {
-        Risk::Unseen
-    } else {
-        return Some(CheckResult::works(WHAT, seen));
+    let risk = match result.consequence {
+        Consequence::Note => return Some(CheckResult::works(WHAT, seen)),
+        Consequence::Unknown => Risk::Unseen,
+        Consequence::Harm | Consequence::Invalid => Risk::BreaksFailover,
     };
     let fix = "`netsplit paths` has the cost and the fix of each";
     Some(CheckResult::fails(WHAT, Ability::Lacking, seen, fix).with_risk(risk))

@@ -290,7 +290,7 @@ mod tests {
         {
             let tried = PathsResult {
                 schema: "",
-                consequence: netsplit_model::consequence::Consequence::Harm,
+                consequence: Consequence::Harm,
                 cluster: String::new(),
                 primary: Some(primary.to_owned()),
                 paths: vec![path.clone()],

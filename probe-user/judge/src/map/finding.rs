@@ -42,7 +42,7 @@ impl MapResult {
     /// Returns each kind of finding that the map has.
     pub fn findings(&self) -> Vec<MapFinding> {
         let mut findings = Vec::new();
-        for finding in self.cuts.iter().flat_map(of_cut) {
+        for finding in self.cuts.iter().filter_map(of_cut) {
             if !findings.contains(&finding) {
                 findings.push(finding);
             }

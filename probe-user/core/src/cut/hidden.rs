@@ -231,7 +231,7 @@ impl<'a> RuleInPlace<'a> {
         let hooks = self.cut.hooks.iter().filter(|hook| hook.enforces(self.status));
         let interfaces: Vec<_> = hooks.map(|hook| hook.interface.clone()).collect();
         let loopback = interfaces.iter().any(|name| name == "lo");
-        PlannedRule { interfaces, loopback, ..self.status.rule.clone() }
+        PlannedRule { loopback, interfaces, ..self.status.rule.clone() }
     }
 
     /// Adds the cuts of its own place that come before the rule's cut.

@@ -7,13 +7,15 @@ use super::{
     Capabilities, CutError, Enforcer, Nft,
     datapath::{DatapathError, Ebpf},
     doubts::doubts_of_node,
+    links::Links,
     nat::NodeWithNat,
     warnings::warn_once,
     why_nft,
 };
+use netsplit_host::within;
 use netsplit_model::{
     causes::in_a_line,
-    cut::{Backend, BackendChoice, CutDoubt},
+    cut::{Backend, BackendChoice, CutDoubt, UnsupportedRule},
     policy::{Direction, NodePlan},
 };
 
@@ -29,8 +31,12 @@ pub(crate) fn with_enforcer<T>(
     let needs_socket =
         rules().any(|rule| rule.narrowing.process.is_some() && rule.direction != Direction::Out);
     let with_nat: Vec<_> = nodes.iter().map(NodeWithNat::read).collect();
+    let too_wide = nodes.iter().find_map(too_wide_by_ebpf);
     let mut attempt = |backend: Backend| {
         let by_nft = backend == Backend::Nft;
+        if !by_nft && let Some(refusal) = &too_wide {
+            return Err(refusal.clone().into());
+        }
         let with_nat = nodes.iter().zip(&with_nat);
         let doubts: Vec<_> = with_nat.map(|(node, nat)| doubts_of_node(node, nat.as_ref(), by_nft)).collect();
         let done = attempt(if by_nft { &Nft } else { &Ebpf }, &doubts)?;
@@ -45,7 +51,7 @@ pub(crate) fn with_enforcer<T>(
     if choice != BackendChoice::Auto {
         return attempt(Backend::Tc);
     }
-    if with_nat.iter().flatten().any(NodeWithNat::needs_nft)
+    if (too_wide.is_some() || with_nat.iter().flatten().any(NodeWithNat::needs_nft))
         && rules().all(|rule| Capabilities::of(Backend::Nft).check(rule).is_ok())
     {
         match attempt(Backend::Nft) {
@@ -68,6 +74,31 @@ pub(crate) fn with_enforcer<T>(
         },
     };
     attempt(Backend::Nft).map_err(|error| of_both(why, error))
+}
+
+/// Refuses a rule that judges as iptables does, if eBPF would also stop the packets of an interface on top of those that it names.
+fn too_wide_by_ebpf(node: &NodePlan) -> Option<UnsupportedRule> {
+    for rule in &node.rules {
+        if !rule.narrowing.spares_forwarded()
+            || rule.interfaces.is_empty() && rule.spared_interfaces.is_empty()
+        {
+            continue;
+        }
+        // The attempt itself reports a node that cannot be read.
+        let links = within(&node.target, Links::read).ok()?.ok()?;
+        if let Some((lower, upper)) = links.divided_stack(rule) {
+            return Some(UnsupportedRule {
+                rule: rule.origin,
+                backend: Backend::Tc,
+                why: format!(
+                    "on {}, it would also cut the packets of {}, which iptables spares",
+                    lower.name, upper.name
+                ),
+                fix: "use `--backend nft`".to_owned(),
+            });
+        }
+    }
+    None
 }
 
 /// Returns whether an error is only the work of another netsplit command, and says nothing about eBPF on this host.

@@ -141,6 +141,19 @@ impl Links {
         self.iter().filter(is_open).collect()
     }
 
+    /// Returns an interface that a rule is about, and one on top of it that the rule is not about. eBPF sees the packets of the upper one on both.
+    pub(super) fn divided_stack(&self, rule: &PlannedRule) -> Option<(&Link, &Link)> {
+        let meant = self.meant(rule);
+        for upper in self.iter().filter(|link| link.is_up && !meant.contains(&link.index)) {
+            if matches!(upper.kind, Kind::Switch | Kind::Bond | Kind::Vlan | Kind::Branch(_))
+                && let Some(lower) = self.below(upper).into_iter().find(|lower| meant.contains(&lower.index))
+            {
+                return Some((lower, upper));
+            }
+        }
+        None
+    }
+
     /// Returns where the frames of each macvlan and ipvlan also pass.
     pub(super) fn branches(&self) -> Vec<Branch> {
         let mut branches = Vec::new();

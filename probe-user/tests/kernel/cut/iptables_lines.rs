@@ -188,6 +188,28 @@ fn an_exception_lets_nothing_pass_that_another_cut_stops() {
 }
 
 #[test]
+fn a_line_for_the_port_of_a_bridge_spares_the_bridge_as_under_iptables() {
+    let lines = ["iptables -A INPUT -i eth0 -p tcp -j DROP".to_owned()];
+    at_once([None, Some(BackendChoice::Auto)], |by| {
+        let pair = Pair::new();
+        for change in [
+            "addr flush eth0",
+            "link add br0 type bridge",
+            "link set eth0 master br0",
+            "addr add 10.99.0.1/24 dev br0",
+            "link set br0 up",
+        ] {
+            pair.exec(&format!("ip {change}"));
+        }
+        crate::harness::run_line(&format!("ip -n {} neigh flush all", pair.peer));
+        let _server = pair.serve();
+        assert_eq!(pair.connect(), Met::Answer);
+        let _guard = enforce(&pair, by, &lines);
+        assert_eq!(pair.connect(), Met::Answer, "{by:?}");
+    });
+}
+
+#[test]
 fn the_same_datagrams_are_lost_as_under_iptables() {
     let lines = ["iptables -A INPUT -p udp -m length --length :40 -m statistic --mode nth --every 3 --packet 1 -j DROP".to_owned()];
     let arrived = at_once([None, Some(BackendChoice::Tc)], |by| {

@@ -64,6 +64,22 @@ fn a_rule_is_bound_to_one_interface_of_each_stack() {
 }
 
 #[test]
+fn a_stack_is_divided_if_a_rule_is_about_only_its_lower_interface() {
+    let one = |name: &str| vec![name.to_owned()];
+    let host = host();
+    for (rule, expected) in [
+        (rule(), None),
+        (PlannedRule { interfaces: one("mv0"), ..rule() }, None),
+        (PlannedRule { interfaces: one("eth0"), ..rule() }, Some(("eth0", "bond0"))),
+        (PlannedRule { interfaces: one("bond0"), ..rule() }, Some(("bond0", "bond0.7"))),
+        (PlannedRule { spared_interfaces: SparedInterfaces(one("mv0")), ..rule() }, Some(("br0", "mv0"))),
+    ] {
+        let divided = host.divided_stack(&rule).map(|(lower, upper)| (&*lower.name, &*upper.name));
+        assert_eq!(divided, expected, "{rule}");
+    }
+}
+
+#[test]
 fn a_plain_host_needs_no_list() {
     let mut plain = host();
     plain.0.truncate(3);

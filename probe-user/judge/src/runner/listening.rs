@@ -311,9 +311,9 @@ mod tests {
             let (policy, cluster, roles) = (policy(keys), cluster(), Roles::default());
             let targets = Targets { cluster: Some(&cluster), local: Target::Local };
             let plan = resolve(&policy, &targets, &roles).unwrap();
-            let mut rules = policy.as_written(&plan, &targets, &roles);
-            mark_ports_without_a_server(&mut rules, &policy, &cluster, ask);
-            let entries = rules[0].entries.iter().filter(|entry| entry.has_no_server);
+            let mut written = policy.as_written(&plan, &targets, &roles);
+            mark_ports_without_a_server(&mut written, &policy, &cluster, ask);
+            let entries = written[0].entries.iter().filter(|entry| entry.has_no_server);
             entries.map(|entry| entry.written.clone()).collect::<Vec<_>>().join(" ")
         };
         let all_answer = |on: &Target, lookup: &Lookup| Ok(answer(on, lookup));

@@ -52,7 +52,7 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
         let name = if cuts.len() > 1 { Some(first_rule.name.as_str()) } else { None };
         let mut of_cut = of_recorded_cut(run, &first_rule.cut, name);
         if may_be_idle(run, &first_rule.name) {
-            of_cut.retain(|warning| !matches!(warning, Warning::UnusedRule { .. }));
+            excuse_idle_rules(&mut of_cut);
         }
         warnings.extend(of_cut);
     }
@@ -79,6 +79,18 @@ pub(super) fn of_run(run: &RecordedRun<'_>) -> Vec<Warning> {
 fn may_be_idle(run: &RecordedRun<'_>, name: &str) -> bool {
     let mut steps = run.scenario.steps.iter().filter(|step| step.is_for(&run.setup));
     steps.any(|step| matches!(&step.kind, StepKind::Apply(apply) if apply.name == name && !apply.must_hit))
+}
+
+/// Leaves only notes of a cut whose step has `must_hit = false`.
+fn excuse_idle_rules(warnings: &mut Vec<Warning>) {
+    warnings.retain(|warning| !matches!(warning, Warning::UnusedRule { .. }));
+    for warning in warnings {
+        if let Warning::UnusedEntries { entries, .. } | Warning::UncountedEntries { entries, .. } = warning {
+            for entry in entries {
+                entry.has_no_server = false;
+            }
+        }
+    }
 }
 
 /// Returns the warnings of the cut with this id. `name` tells it from other cuts.

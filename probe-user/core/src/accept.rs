@@ -17,6 +17,7 @@ use jiff::SignedDuration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::Inventory;
 use netsplit_text::document::{NoSpan, Problem, Reported, Scalar, Value, any_time_span};
 
 /// The limits for an acceptable result. The strictest one of the scenario, the suite and the inventory counts. For `recovery`, and for limits
@@ -103,6 +104,12 @@ pub struct Accept {
 pub enum Writers {
     Some,
     None,
+}
+
+impl Inventory {
+    pub fn writers(&self) -> Writers {
+        if self.why_no_client().is_none() { Writers::Some } else { Writers::None }
+    }
 }
 
 /// The longest acceptable time: a time span such as `30s`, or `any` for no limit.
@@ -219,22 +226,33 @@ impl Accept {
     /// Returns the stricter limits of two tables. This table decides `recovery`, and the limits on writes if there are no `writers`.
     #[must_use]
     pub fn strictest(&self, outer: &Self, writers: Writers) -> Self {
-        self.merged(outer, |limit| {
+        let (own, outer) = (self.for_all_clients_beside(outer), outer.for_all_clients_beside(self));
+        own.merged(&outer, |limit| {
             let competes = match limit.subject {
                 Subject::Writes => writers == Writers::Some,
                 Subject::Cluster => true,
                 Subject::Recovery => false,
             };
-            competes && limit.set_in(outer).is_some_and(|most| Some(most) < limit.set_in(self))
+            competes && limit.set_in(&outer).is_some_and(|most| Some(most) < limit.set_in(&own))
         })
+    }
+
+    /// A table's `lost_writes` is for all clients. So it also has to stand against another table's `lost_writes_anywhere`.
+    fn for_all_clients_beside(&self, other: &Self) -> Self {
+        let mut table = self.clone();
+        if other.lost_writes_anywhere.is_some() {
+            table.lost_writes_anywhere = self.lost_writes_anywhere.or(self.lost_writes);
+        }
+        table
     }
 
     /// Takes each limit from `outer` that this table lacks, or for which `is_overridden` says so. The reasons follow their limits.
     fn merged(&self, outer: &Self, is_overridden: impl Fn(Limit) -> bool) -> Self {
         let is_of_outer = |limit: Limit| limit.set_in(self).is_none() || is_overridden(limit);
         let mut reasons = Vec::new();
-        let mut own_harm = self.looser_than_default().peekable();
-        if own_harm.peek().is_none() || own_harm.any(|limit| !is_of_outer(*limit)) {
+        let own_harm: Vec<_> = self.looser_than_default().collect();
+        let is_overruled = !own_harm.is_empty() && own_harm.iter().all(|limit| is_of_outer(**limit));
+        if !is_overruled {
             reasons.extend(self.because.as_deref());
         }
         if outer.looser_than_default().any(|limit| is_of_outer(*limit)) {
@@ -460,6 +478,14 @@ mod tests {
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn lost_writes_stands_against_a_looser_limit_for_all_clients() {
+        let scenario = accept("lost_writes_anywhere = 'any'").unwrap();
+        let inventory = accept("lost_writes = 0").unwrap();
+        assert_eq!(scenario.strictest(&inventory, Writers::Some).lost_writes_anywhere(), Some(0.0));
+        assert_eq!(inventory.strictest(&scenario, Writers::Some).lost_writes_anywhere(), Some(0.0));
     }
 
     #[test]

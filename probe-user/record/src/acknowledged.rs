@@ -91,24 +91,30 @@ fn peers<'e>(ordered: &[&'e Event]) -> BTreeSet<&'e str> {
     roles.filter_map(|event| event.node.as_deref()).collect()
 }
 
-/// Returns whether a follower of the healthy cluster acknowledged a write. It asks each node's first write as a follower.
+/// Returns whether the system's followers pass writes on: one has acknowledged a write before the fault, or several have at any time.
 fn passes_writes_on(ordered: &[&Event], writes: &BTreeMap<&str, Vec<Write>>) -> bool {
     let fault = first_fault(ordered);
+    let mut firsts = Vec::new();
     for (node, writes) in writes {
-        let mut roles =
-            roles_of(node, ordered).into_iter().skip_while(|(_, role)| **role != NodeRole::Follower);
-        let Some((since, _)) = roles.next() else { continue };
-        let until = roles.next().map(|(at, _)| at);
-        let first = writes.iter().find(|write| write.begin >= since);
-        if let Some(first) = first
-            && first.outcome == WriteOutcome::Acknowledged
-            && until.is_none_or(|until| first.end < until)
-            && fault.is_none_or(|fault| since < fault)
-        {
-            return true;
-        }
+        firsts.extend(first_as_a_follower(&roles_of(node, ordered), writes, fault));
     }
-    false
+    firsts.len() > 1 || firsts.iter().any(|end| fault.is_none_or(|fault| *end < fault))
+}
+
+/// Returns when a node first acknowledged a write as the follower that it was from the start.
+fn first_as_a_follower(
+    roles: &[(BootInstant, &NodeRole)],
+    writes: &[Write],
+    fault: Option<BootInstant>,
+) -> Option<BootInstant> {
+    let first = roles.iter().position(|(_, role)| role.is_up())?;
+    let (since, NodeRole::Follower) = roles[first] else { return None };
+    let end =
+        writes.iter().find(|write| write.begin >= since && write.outcome == WriteOutcome::Acknowledged)?.end;
+    // A new leader takes writes a moment before `role` says so.
+    let leads = roles[first..].iter().find(|(_, role)| role.takes_writes()).map(|(at, _)| *at);
+    let is_before_the_fault = fault.is_some_and(|fault| end < fault);
+    (is_before_the_fault || leads.is_none_or(|leads| end + LATE < leads)).then_some(end)
 }
 
 fn series<'e>(node: &'e str, writes: &[Write]) -> Vec<Series<'e>> {

@@ -235,11 +235,11 @@ fn is_with_a_step(ordered: &[&Event], node: &str, last_sign: BootInstant) -> boo
 mod tests {
     use super::*;
     use crate::{
-        Coverage, Unseen,
+        Coverage, History, Unseen,
         history::read_client,
         in_order,
         story::{Story, boot},
-        went_down_with_its_node,
+        zero,
     };
     use netsplit_model::{
         cluster::{Inventory, Timings},
@@ -350,7 +350,8 @@ mod tests {
                 why: String::new(),
                 caught_up: false,
             };
-            assert_eq!(went_down_with_its_node(&client, &gap, &fencings(&ordered)), has_missed_nothing);
+            let history = History::of(&ordered, zero(&story.events).unwrap());
+            assert_eq!(history.went_down_with_its_node(&client, &gap), has_missed_nothing);
         }
     }
 

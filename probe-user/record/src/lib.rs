@@ -97,10 +97,7 @@ pub use {
         ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,
         Place, STEADY, Stops,
     },
-    history::{
-        Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait,
-        went_down_with_its_node,
-    },
+    history::{Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait},
     marks::recording,
     members::MemberReturn,
     pair::{

@@ -16,7 +16,6 @@ use netsplit_judge::{
     record::{Accepted, Warning},
     verdict::{FIRST_RESULT, RunResult, RunVerdict, figures::accepted_because},
 };
-use netsplit_model::consequence::Consequence;
 
 /// A shorter pause of writes is not divided.
 const SHORTEST_S: f64 = 1.0;
@@ -298,16 +297,14 @@ fn of_expectations(result: &RunResult) -> Vec<(Tone, String)> {
     lines
 }
 
-/// Leaves out the cuts of other commands, because those have lines with their times. The reason of an invalid run has its first grave warning.
+/// Leaves out the cuts of other commands, because those have lines with their times, and the warning that the verdict's reason has.
 fn warnings(result: &RunResult) -> Vec<(Tone, String)> {
-    let mut warnings: Vec<_> = result.figures.warnings.iter().collect();
-    warnings.retain(|warning| !matches!(warning, Warning::OtherCut { .. }));
-    if result.verdict == RunVerdict::Invalid
-        && let Some(reason) =
-            warnings.iter().position(|warning| warning.consequence() == Consequence::Invalid)
-    {
-        warnings.remove(reason);
-    }
+    let reason = result.reason.as_deref().unwrap_or_default();
+    let is_told = |warning: &Warning| {
+        matches!(warning, Warning::OtherCut { .. })
+            || result.verdict == RunVerdict::Invalid && reason.contains(&warning.fact())
+    };
+    let warnings = result.figures.warnings.iter().filter(|warning| !is_told(warning));
     warnings_in_words(warnings).into_iter().map(|sentence| (Tone::Change, sentence)).collect()
 }
 

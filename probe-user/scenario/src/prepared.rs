@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use crate::{ApplyStep, CutSource, Scenario, Step, StepKind};
 use netsplit_model::{
-    accept::{Accept, Writers},
+    accept::Accept,
     cluster::{Inventory, Server},
     document::LoadError,
     policy::Policy,
@@ -79,7 +79,7 @@ impl PreparedScenario {
 
     /// Returns the limits by which a run on this cluster is judged.
     pub fn limits_on(&self, cluster: &Inventory) -> Accept {
-        let writers = if cluster.why_no_client().is_none() { Writers::Some } else { Writers::None };
+        let writers = cluster.writers();
         let own = self.scenario.accept.strictest(&self.outer_limits, writers);
         // netsplit has made the limits of such a scenario from those of the inventory.
         if self.made_from.is_some() {

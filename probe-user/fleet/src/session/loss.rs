@@ -8,7 +8,6 @@ use super::{
 };
 use netsplit_model::{
     agent::{Request, TO_THE_END},
-    clients::BESIDE,
     clock::BootInstant,
     events::{
         CONTAINER_STARTS, Event, Gap, GapCause, HeldAddresses, InsideState, LostAgent, NodeRole, Payload,
@@ -96,15 +95,10 @@ impl Link {
         }
     }
 
-    /// Records that the host has run no server since its last sign of life, and at the latest since `latest`. Its other clients and its view of
+    /// Records that the host has run no server since its last sign of life, and at the latest since `latest`. Its clients and its view of
     /// other machines are missing.
     pub(super) fn tell_down(&self, latest: BootInstant) {
-        let is_missed = |one: &Watched| match one {
-            Watched::Node(_) | Watched::Log(_) => false,
-            // The client beside a node goes down with it, and so misses nothing.
-            Watched::Client(name) => !name.starts_with(BESIDE),
-            _ => true,
-        };
+        let is_missed = |one: &Watched| !matches!(one, Watched::Node(_) | Watched::Log(_));
         let unreported = self.unreported();
         self.tell_gap((unreported, None), format!("{} went down", self.host), is_missed);
         let since = unreported.max(latest.min(*lock(&self.told_to_go_down)));

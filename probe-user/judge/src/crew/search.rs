@@ -131,7 +131,7 @@ fn why_to_end(failed: Option<&NoOutcome>, refusals: &mut usize) -> Option<String
 pub(crate) struct TrialRun<'r> {
     /// The text of its scenario.
     pub(crate) scenario: &'r str,
-    /// The limits that apply where the scenario has none.
+    /// The limits that count beside those of the scenario.
     pub(crate) accept: &'r Accept,
     /// The directory of the search.
     pub(crate) directory: &'r Path,

@@ -9,7 +9,10 @@ use netsplit_scenario::{Scenario, Step, StepKind};
 /// Returns the text of a scenario with the same faults and a crash. It has none of the expectations, because they are about another run.
 pub fn with_a_crash(scenario: &Scenario, cluster: &Inventory) -> String {
     let mut file: DocumentMut = scenario.text.parse().unwrap_or_default();
-    let mut cluster = Inventory { accept: scenario.accept.or(&cluster.accept), ..cluster.clone() };
+    let mut cluster = Inventory {
+        accept: scenario.accept.strictest(&cluster.accept, cluster.writers()),
+        ..cluster.clone()
+    };
     // The cluster has one more node to bring back.
     cluster.accept.recovery = None;
     let times = Times::of(&cluster, None).longer();

@@ -21,23 +21,21 @@ const ANY_NUMBER: CountLimit = CountLimit::Any(Any::Any);
 
 /// What held for a run unless its files said otherwise.
 pub(crate) struct Defaults {
-    /// Whether its warnings, and what it has not checked, have their consequences.
-    pub(crate) caveats_decide: bool,
-    has_strict_limits: bool,
+    /// Whether it has today's default limits, and its warnings and what it has not checked have their consequences.
+    pub(crate) are_strict: bool,
 }
 
 impl Defaults {
     pub(crate) fn of(ordered: &[&Event]) -> Self {
         let revision = ordered.iter().find_map(|event| event.after::<Revision>());
-        let is_strict = revision.is_some_and(|revision| revision.number >= STRICT_DEFAULTS);
-        Self { caveats_decide: is_strict, has_strict_limits: is_strict }
+        Self { are_strict: revision.is_some_and(|revision| revision.number >= STRICT_DEFAULTS) }
     }
 
     /// Returns the limits of a run, with each default that differs from today's. The oldest records have only those of their scenario.
     pub(crate) fn limits(&self, scenario: &Scenario, environment: Option<&Environment>) -> Accept {
         let recorded = environment.and_then(|environment| environment.accept.as_ref());
         let mut limits = recorded.unwrap_or(&scenario.accept).clone();
-        if !self.has_strict_limits {
+        if !self.are_strict {
             add_lenient_limits(&mut limits, environment.and_then(|environment| environment.system.as_ref()));
         }
         limits

@@ -6,7 +6,7 @@ use netsplit_record::Accepted;
 
 /// A warning is a doubt about the fault. What was not checked is one about the recovery, or about the nodes' data.
 pub(super) fn weigh(run: &RecordedRun<'_>, not_checked: &[NotChecked], findings: &mut Findings) {
-    if !run.defaults.caveats_decide {
+    if !run.defaults.are_strict {
         return;
     }
     // The rules of a run that ended early may have had no time for a hit.

@@ -114,7 +114,7 @@ pub fn lost_elsewhere(figures: &Figures) -> Option<String> {
     let lost = each(figures, |met| {
         (met.lost_writes > 0).then(|| format!("LOST {}", counted(met.lost_writes, "acknowledged write")))
     });
-    let lost = lost.map(|lost| format!("{lost}, which `lost_writes_anywhere` in [accept] allows"));
+    let lost = lost.map(|lost| format!("{lost}, which [accept] allows"));
     let seen = each(figures, |met| {
         (met.seen_then_lost > 0)
             .then(|| format!("read {} that the cluster then lost", counted(met.seen_then_lost, "row")))

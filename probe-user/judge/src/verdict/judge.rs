@@ -134,7 +134,7 @@ fn recording_result(run: &RecordedRun<'_>, outages: Vec<OutageRecord>) -> Option
         utc_offset_s: settings.utc_offset_s,
         cut_off: matches!(run.end, EndMark::Missing),
         outages,
-        needs_defaults: run.defaults.caveats_decide,
+        needs_defaults: run.defaults.are_strict,
     })
 }
 

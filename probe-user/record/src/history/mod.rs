@@ -21,7 +21,7 @@ pub use ending::{Intervention, OutageEnd};
 pub use other_cuts::CutByHand;
 pub use places::{ActionDone, Layout, LinksCut, Place};
 pub(crate) use read::read_client;
-pub use read::{blind_spots, unseen, went_down_with_its_node};
+pub use read::{blind_spots, unseen};
 pub(crate) use unreplicated::Doubt as ReplicationDoubt;
 pub use unreplicated::{HARMFUL_WAIT, Replication, UnreplicatedTime, WaitEnd, WriteWait};
 
@@ -57,6 +57,8 @@ pub struct History {
     /// The nodes that the cluster has fenced.
     #[doc(hidden)]
     pub fencings: Vec<Fencing>,
+    /// The hosts that were seen to go down, each with its last sign of life. A host that a step may only have hidden is missing.
+    pub(crate) went_down: Vec<(String, BootInstant)>,
     /// The times in which a cut was in force.
     pub cuts: Vec<(BootInstant, BootInstant)>,
     /// When the first cut or action began, and when the fault was over. `None` if nothing was done to the cluster. In a

@@ -2,8 +2,10 @@
 
 use netsplit_judge::{
     causes::HarmKind,
+    scenario::Scenario,
     verdict::{RunResult, RunVerdict},
 };
+use netsplit_model::events::{Observation, Revision};
 
 use super::{first_screen::folder, judged};
 
@@ -82,4 +84,21 @@ fn the_only_move_has_the_rto_of_the_run_also_if_that_is_short() {
     let (result, _) = run("short-outage");
     assert_eq!(result.figures.outage.value, Some(1.227));
     assert_eq!(result.pair.unwrap().moves[0].outage_s, Some(1.227));
+}
+
+#[test]
+fn a_good_run_also_passes_under_todays_defaults() {
+    for name in
+        ["pair/planned-move", "pair/site-loses-power", "healthy/pooled-crash-pg1", "fencing/primary-fenced"]
+    {
+        let (_, mut events) = judged(&folder(name));
+        for event in &mut events {
+            if let Observation::Revision(revision) = &mut event.observation {
+                revision.after = Revision::CURRENT;
+            }
+        }
+        let scenario = Scenario::load(&folder(name).join("scenario.toml")).unwrap();
+        let result = RunResult::of(name, &scenario, &events);
+        assert_eq!(result.verdict, RunVerdict::Pass, "{name}: {:?}", result.reason);
+    }
 }

@@ -45,14 +45,14 @@ enum End {
 impl End {
     fn ground(self, outcome: &Outcome<'_>) -> Ground {
         let events = &outcome.evidence.events;
-        let caveats_decide = Defaults::of(events).caveats_decide;
+        let are_strict = Defaults::of(events).caveats_decide;
         match self {
             Self::Healthy { unchecked, has_doubt } => {
                 let said = [vec![state("ended", &[]).said], unchecked].concat().join("; ");
-                Ground::new(if caveats_decide && has_doubt { Accepted::Unknown } else { Accepted::Yes }, said)
+                Ground::new(if are_strict && has_doubt { Accepted::Unknown } else { Accepted::Yes }, said)
             }
             // A record that lacks its end does not show how the cluster was left.
-            Self::Unhealthy { lacks } if caveats_decide && checkpoint(events, Checkpoint::End).is_some() => {
+            Self::Unhealthy { lacks } if are_strict && checkpoint(events, Checkpoint::End).is_some() => {
                 Ground { holds: Accepted::No, ..state("ended", &lacks) }
             }
             Self::Unhealthy { lacks } => state("ended", &lacks),

@@ -274,10 +274,10 @@ impl<'r> Recovery<'r> {
         if is_paused {
             words.push_str("; but Patroni is still in maintenance mode, and would not fail over");
         }
-        let caveats_decide = Defaults::of(&self.evidence.events).caveats_decide;
-        if caveats_decide && is_paused {
+        let are_strict = Defaults::of(&self.evidence.events).caveats_decide;
+        if are_strict && is_paused {
             Recovered::new(Accepted::No, words)
-        } else if caveats_decide && has_doubt {
+        } else if are_strict && has_doubt {
             Recovered::new(Accepted::Unknown, words)
         } else {
             Recovered { unchecked, ..Recovered::new(Accepted::Yes, words) }

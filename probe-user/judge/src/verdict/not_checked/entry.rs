@@ -9,7 +9,8 @@ use netsplit_model::{consequence::Consequence, document::in_a_row};
 pub(in crate::verdict) enum NotChecked {
     FaultStillInForce,
     WayAroundElsewhere,
-    StoreMembers,
+    MembersOfEtcd,
+    MembersOfOtherStore,
     Proxies,
     NextHolderOfTheAddress,
     PoolersOfNodes,
@@ -30,7 +31,7 @@ impl NotChecked {
     pub(in crate::verdict) fn consequence(&self) -> Consequence {
         match self {
             // These are in the inventory, and a limit asks about them.
-            Self::StoreMembers | Self::Proxies | Self::DataOfAllNodes { .. } => Consequence::Unknown,
+            Self::MembersOfEtcd | Self::Proxies | Self::DataOfAllNodes { .. } => Consequence::Unknown,
             // These lie outside the inventory.
             Self::WayAroundElsewhere
             | Self::PoolersOfNodes
@@ -46,7 +47,8 @@ impl NotChecked {
             | Self::SilentWorker { .. }
             | Self::UnprobedWorkers { .. }
             | Self::ReadAsksItsOwnNode
-            // No figure is about these.
+            // No figure and no limit is about these.
+            | Self::MembersOfOtherStore
             | Self::LagBeforeTheEnd
             | Self::ShortPartialOutage => Consequence::Note,
         }
@@ -63,7 +65,7 @@ impl fmt::Display for NotChecked {
             Self::WayAroundElsewhere => f.write_str(
                 "a way around the cut by NAT on another machine or in eBPF, or by a rule that was soon removed",
             ),
-            Self::StoreMembers => f.write_str("whether each member of the DCS works, which `netsplit paths` tries"),
+            Self::MembersOfEtcd | Self::MembersOfOtherStore => f.write_str("whether each member of the DCS works, which `netsplit paths` tries"),
             Self::Proxies => f.write_str("the state of each HAProxy, because netsplit could not read all"),
             Self::NextHolderOfTheAddress => {
                 f.write_str("whether another machine could take the virtual address over at the end")

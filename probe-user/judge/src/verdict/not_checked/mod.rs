@@ -10,8 +10,8 @@ use super::{findings::Findings, recorded::RecordedRun};
 use netsplit_model::{
     cluster::Target,
     events::{
-        AppPlan, AppRounds, CutLinks, Event, FaultEnded, HeldAddresses, Host, HostRuns, Hosts, LastingFault,
-        PathUse, PoolerState, ProxyView, ServerState, StoreMember,
+        AppPlan, AppRounds, CutLinks, EtcdState, Event, FaultEnded, HeldAddresses, Host, HostRuns, Hosts,
+        InSite, LastingFault, OfKind, PathUse, PoolerState, ProxyView, ServerState, StoreMember,
     },
     system::SystemKind,
 };
@@ -53,11 +53,12 @@ fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<NotCheck
     let mut all = Vec::new();
     let has_patroni = run.environment.is_some_and(|environment| environment.kind() == SystemKind::Patroni);
     let members = hosts(run).iter().filter(|host| host.with_etcd || host.runs == HostRuns::Etcd).count();
-    let is_member = |event: &Event| matches!(event.after(), Some(StoreMember::Follows | StoreMember::Leads));
-    if has_patroni && members > seen_machines(run, is_member).max(1) {
-        all.push(NotChecked::StoreMembers);
+    let works = |event: &Event| matches!(in_any_site(event), Some(StoreMember::Follows | StoreMember::Leads));
+    if has_patroni && members > seen_machines(run, works).max(1) {
+        let is_etcd = run.ordered.iter().any(|event| in_any_site::<EtcdState>(event).is_some());
+        all.push(if is_etcd { NotChecked::MembersOfEtcd } else { NotChecked::MembersOfOtherStore });
     }
-    let is_proxy = |event: &Event| event.after::<Option<ProxyView>>().is_some_and(Option::is_some);
+    let is_proxy = |event: &Event| in_any_site::<Option<ProxyView>>(event).is_some_and(Option::is_some);
     if count_proxies(run) > seen_machines(run, is_proxy).max(1) {
         all.push(NotChecked::Proxies);
     }
@@ -74,6 +75,11 @@ fn unwatched_servers(run: &RecordedRun<'_>, findings: &Findings) -> Vec<NotCheck
         all.push(NotChecked::OutsideStandbys { names });
     }
     all
+}
+
+/// Returns the new state of an event, also of one that the observers of a site have sent.
+fn in_any_site<T: OfKind>(event: &Event) -> Option<&T> {
+    event.after().or_else(|| event.after::<InSite>()?.after())
 }
 
 /// Counts the machines that have such an event.

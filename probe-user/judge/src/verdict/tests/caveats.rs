@@ -41,7 +41,8 @@ fn each_kind_of_warning_has_its_consequence() {
 fn each_entry_of_not_checked_has_its_consequence() {
     let text = String::new;
     for (entry, consequence) in [
-        (NotChecked::StoreMembers, Unknown),
+        (NotChecked::MembersOfEtcd, Unknown),
+        (NotChecked::MembersOfOtherStore, Note),
         (NotChecked::Proxies, Unknown),
         (NotChecked::DataOfAllNodes { why: text() }, Unknown),
         (NotChecked::FaultStillInForce, Note),

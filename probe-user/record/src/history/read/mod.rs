@@ -1,6 +1,7 @@
 //! Reads a [`History`] from the events of a run.
 
 mod clients;
+mod down_hosts;
 mod roles;
 mod unseen_members;
 
@@ -9,10 +10,12 @@ pub use unseen_members::unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use down_hosts::{is_of_a_down_host, went_down};
+
 use super::{ApplicationHistory, CutByHand, History, Layout, Replication, RoleHistory};
 use crate::{
-    ClientHistory, Coverage, Fencing, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint,
-    clean_up, copies::diverged, cut_ends, fencings, first_fault, put_back, recording,
+    ClientHistory, Coverage, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint, clean_up,
+    copies::diverged, cut_ends, fencings, first_fault, put_back, recording,
 };
 use netsplit_model::{
     clients::APP,
@@ -24,15 +27,12 @@ use netsplit_model::{
     system::SystemFacts,
 };
 
-/// Returns whether the client beside a fenced node has this gap because it went down with that host. It has then missed nothing.
-pub fn went_down_with_its_node(client: &ClientHistory, gap: &Unseen, fencings: &[Fencing]) -> bool {
-    let machine = client.plan.as_ref().and_then(|plan| plan.machine.as_ref());
-    let mut seen = fencings.iter().filter(|fencing| !fencing.was_hidden);
-    client.is_beside()
-        && seen.any(|fencing| Some(&fencing.node) == machine && fencing.down == Some(gap.since))
-}
-
 impl History {
+    /// Returns whether the client beside a node has this gap because it went down with that host. It has then missed nothing.
+    pub fn went_down_with_its_node(&self, client: &ClientHistory, gap: &Unseen) -> bool {
+        is_of_a_down_host(client, gap, &self.went_down)
+    }
+
     /// `ordered` must be in order. `zero` is the run's zero.
     pub fn of(ordered: &[&Event], zero: Zero) -> Self {
         let coverage = Coverage::of(ordered);
@@ -48,6 +48,7 @@ impl History {
             diverged: diverged(ordered),
             cuts: cuts(ordered),
             fencings: fencings(ordered),
+            went_down: went_down(ordered),
             clean_up: clean_up(ordered),
             fault: if recording(ordered).is_some() { Some((zero.at, end)) } else { fault(ordered) },
             peers: peers_before(ordered, zero.at),
@@ -63,7 +64,7 @@ impl History {
         };
         for client in &mut history.clients {
             let mut gaps =
-                client.gaps.iter().filter(|gap| !went_down_with_its_node(client, gap, &history.fencings));
+                client.gaps.iter().filter(|gap| !is_of_a_down_host(client, gap, &history.went_down));
             let long = gaps.find(|gap| gap.is_long() && gap.end() > zero.at);
             client.unseen = long.map(|gap| gap.why.clone());
         }

@@ -75,12 +75,12 @@ fn the_first_sentence_agrees_with_the_exit_code() {
         (|result| result.not_checked[0].kind = UncheckedKind::Members, true, Consequence::Unknown, unseen),
         (
             |result| {
-                result.drill = Some(Drill {;
+                result.drill = Some(Drill {
                     primary_site: None,
                     standby_site: None,
                     behind_bytes: None,
                     could_work: None,
-                })
+                });
             },
             false,
             Consequence::Unknown,

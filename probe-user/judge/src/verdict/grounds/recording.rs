@@ -45,7 +45,7 @@ enum End {
 impl End {
     fn ground(self, outcome: &Outcome<'_>) -> Ground {
         let events = &outcome.evidence.events;
-        let are_strict = Defaults::of(events).caveats_decide;
+        let are_strict = Defaults::of(events).are_strict;
         match self {
             Self::Healthy { unchecked, has_doubt } => {
                 let said = [vec![state("ended", &[]).said], unchecked].concat().join("; ");

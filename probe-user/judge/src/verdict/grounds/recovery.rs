@@ -274,7 +274,7 @@ impl<'r> Recovery<'r> {
         if is_paused {
             words.push_str("; but Patroni is still in maintenance mode, and would not fail over");
         }
-        let are_strict = Defaults::of(&self.evidence.events).caveats_decide;
+        let are_strict = Defaults::of(&self.evidence.events).are_strict;
         if are_strict && is_paused {
             Recovered::new(Accepted::No, words)
         } else if are_strict && has_doubt {

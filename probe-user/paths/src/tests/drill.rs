@@ -2,13 +2,14 @@
 
 use serde_json::json;
 
+use super::streaming;
 use crate::{KnownCluster, Need, PathsResult, judge, needs};
 use netsplit_model::{
     cluster::{Inventory, StandbySection},
     consequence::Consequence,
     paths::{
         Fingerprint, HbaLine, HbaLogin, MachineFacts, Member, NodeStatus, Outcome, PRIMARY_SLOTS,
-        PasswordMatch, PatroniFacts, PatroniUser, PostgresFacts, Tried,
+        PasswordMatch, PatroniFacts, PatroniUser, PostgresFacts, Tried, WalFacts,
     },
 };
 
@@ -58,6 +59,7 @@ fn healthy() -> [Node; 2] {
     let primary = PostgresFacts {
         is_primary: true,
         lags: [("b1".to_owned(), 4096)].into(),
+        wal: WalFacts { standbys: streaming(&["b1"]), ..WalFacts::default() },
         physical_slots: vec!["dr".to_owned()],
         ..with_roles.clone()
     };

@@ -267,7 +267,7 @@ mod tests {
             [(true, false, true), (false, false, false), (true, true, false)]
         {
             let mut story = Story::healthy().writing(-8.0, 0.0).applied(0.0, "pg1").hit(1.0, "pg1", 0.1, 9);
-            story = story.reverted(5.0, "pg1").writing(5.5, 30.0).rows(30.5, &[]);
+            story = story.write(5.1, 5.0, "failed").reverted(5.0, "pg1").writing(5.5, 30.0).rows(30.5, &[]);
             if has_gap {
                 story = story.gap(10.0, Some(15.0), GapCause::Client, &app());
             }

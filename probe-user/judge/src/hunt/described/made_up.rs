@@ -99,7 +99,8 @@ pub fn sample_of_a_system() -> Vec<HuntJournalEntry> {
         [(whole, true), (data, true), (data, true), (RecipeCut { action: CutAction::Flap, ..whole }, false)];
     let trials = (1..).zip(trials).map(|(number, (cut, hurts))| {
         let figures =
-            RunResult::of("0001", &scenario, &story(&cluster, Some(accept.clone()), hurts).events).figures;
+            RunResult::of("0001", &scenario, &story(&cluster, Some(accept.clone()), hurts).of_today().events)
+                .figures;
         let outcome =
             TrialOutcome { harm: hurts.then(|| harm.clone()), figures, steps_s: 30.0, pause_s: 0.1 };
         let recipe = Recipe::of(&[(Disruption::Cut(cut), Wait::Long)]);

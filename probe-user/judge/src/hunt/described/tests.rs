@@ -167,7 +167,7 @@ fn on_hosts_a_server_without_a_unit_is_only_paused() {
 #[test]
 fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
     let harm = |cluster: &Inventory, splits| {
-        let story = story(cluster, Some(system().tolerable(cluster)), splits);
+        let story = story(cluster, Some(system().tolerable(cluster)), splits).of_today();
         Harm::of(&judged(&story), &story.events, cluster).map(|harm| harm.kind)
     };
     assert_eq!(harm(&cluster(), true), Some(HarmKind::LostWrites));
@@ -187,7 +187,7 @@ fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
 #[test]
 fn an_old_leader_that_never_steps_down_has_discarded_nothing() {
     let told = |story: &Story| Harm::of(&judged(story), &story.events, &cluster()).unwrap().story;
-    let rejoins = story(&cluster(), Some(system().tolerable(&cluster())), true);
+    let rejoins = story(&cluster(), Some(system().tolerable(&cluster())), true).of_today();
     assert!(told(&rejoins).ends_with("was discarded"));
     let is_role = |kind| [EventKind::Role, EventKind::Writable].contains(&kind);
     let stays = rejoins.without(|event| is_role(event.kind()) && event.boot_ns > boot(20.0));

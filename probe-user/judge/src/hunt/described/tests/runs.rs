@@ -85,7 +85,7 @@ impl ClusterPool for Pool<'_> {
             Some(Trouble::Refused) => {
                 Story::healthy().writing(0.0, 1.0).over(1.0, 99, Some("a protected address"))
             }
-            _ => story(&self.cluster, Some(scenario.accept.clone()), splits),
+            _ => story(&self.cluster, Some(scenario.accept.clone()), splits).of_today(),
         }
         .events;
         let lines: Vec<_> = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n").collect();

@@ -242,7 +242,6 @@ fn is_only_cut_short(result: &RunResult) -> bool {
     let is_seen = result.is_valid()
         && result.grounds.gaps.is_empty()
         && result.other_cuts.is_empty()
-        && figures.warnings.is_empty()
         && figures.lost_writes.value.is_some();
     let is_a_wait = |criterion: &Criterion<'_>| match criterion {
         Criterion::Figure(row) => row.figure.value.is_some() && criterion.severity() >= Severity::Outage,

@@ -40,7 +40,6 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
     let mut facts = MachineFacts {
         addresses: addresses_held(&machine.transport).into_iter().map(|(_, address)| address).collect(),
         listening: listening()?,
-        congested_ports: congested_ports()?,
         udp_ports: udp_ports()?,
         stopped: stopped(cluster, machine),
         routes: connects.iter().map(|connect| access.described_client(connect, cluster)).collect(),
@@ -67,6 +66,8 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
         facts.store_members.extend(store::zookeeper_members(cluster, machine));
     }
     facts.names = resolve_all(&machine.transport, hosts_in(&facts));
+    // The queue of a server that hangs has filled while netsplit waited for it.
+    facts.congested_ports = congested_ports()?;
     Ok(facts)
 }
 

@@ -42,6 +42,8 @@ pub(super) enum Finding<'r> {
     EndedUnhealthy {
         is_recording: bool,
     },
+    /// A recording ended while the cluster was not healthy, and has broken no other limit.
+    LeftUnhealthy,
     Interrupted,
     Error {
         reason: Option<&'r str>,
@@ -94,6 +96,12 @@ impl<'r> Finding<'r> {
             }
             RunVerdict::Unknown => {
                 Self::Unknown { has_expectations, undecided: criteria_judged(result, Accepted::Unknown) }
+            }
+            RunVerdict::NotAcceptable
+                if result.recording.is_some()
+                    && matches!(criteria_judged(result, Accepted::No)[..], [Criterion::Recovery]) =>
+            {
+                Self::LeftUnhealthy
             }
             RunVerdict::NotAcceptable => {
                 Self::NotAcceptable { has_expectations, broken: criteria_judged(result, Accepted::No) }

@@ -140,6 +140,7 @@ impl fmt::Display for Finding<'_> {
                 let what = if *is_recording { "recording" } else { "run" };
                 write!(f, "The {what} ended while the cluster was not healthy, so its recovery is open.")
             }
+            Self::LeftUnhealthy => f.write_str("The recording ended while the cluster was not healthy."),
             Self::Interrupted => f.write_str("The run was interrupted, so it has no verdict."),
             Self::Error { reason } => write!(f, "The run has no verdict: {}.", reason.unwrap_or(NO_REASON)),
         }

@@ -6,7 +6,7 @@ use crate::system::observed;
 use netsplit_act::{left_behind, scripts_left};
 use netsplit_host::{Process, ProcessError, ServiceManager, is_here, manager_of};
 use netsplit_model::{
-    agent::{Ability, CheckResult},
+    agent::{Ability, CheckResult, Risk},
     causes::in_a_line,
     cluster::{Inventory, Node, Server},
     events::LeftBehind,
@@ -53,6 +53,7 @@ pub(crate) fn inspect(
 fn processes(machine: &Node, servers: &[Server], left: &[LeftBehind], has_session: bool) -> CheckResult {
     const WHAT: &str = CheckResult::PROCESSES;
     let (mut verdict, mut missing) = (Ability::Lacking, Vec::new());
+    let mut lacks_described_server = false;
     for server in servers {
         let (is_down, why) = match Process::of(*server, machine) {
             Ok(process) if process.is_paused() => (true, format!("{server} on {} is paused", machine.name)),
@@ -63,6 +64,7 @@ fn processes(machine: &Node, servers: &[Server], left: &[LeftBehind], has_sessio
         if is_down && (*server == Server::Patroni || *server == Server::Postgres && !has_session) {
             verdict = Ability::Missing;
         }
+        lacks_described_server |= is_down && matches!(server, Server::Named(_));
         missing.push(why);
     }
     if missing.is_empty() {
@@ -82,7 +84,9 @@ fn processes(machine: &Node, servers: &[Server], left: &[LeftBehind], has_sessio
         },
         |left| format!("a killed run had stopped them: `{}` lets them run again", left.command),
     );
-    CheckResult::fails(WHAT, verdict, missing.join("; "), &fix)
+    let finding = CheckResult::fails(WHAT, verdict, missing.join("; "), &fix);
+    // The paths show whether etcd and HAProxy work. It is unknown whether a failover needs a server of `[system.server]`.
+    if lacks_described_server { finding.with_risk(Risk::Unseen) } else { finding }
 }
 
 fn service_manager(node: &Node, services: Option<&Arc<dyn ServiceManager>>) -> CheckResult {

@@ -186,9 +186,10 @@ mod privileged {
     fn doctor_tries_a_driver_and_recommends_one_for_a_slow_write() {
         let project = project();
         let inventory = fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+        // Nothing listens at the system's port, so a client that works leaves the exit code of the closed paths.
         for (client, code, words) in [
-            ("write = 'sleep 0.3'", 0, "`driver`"),
-            ("driver = 'while read -r _ id; do echo ok $id; done'", 0, "`driver`"),
+            ("write = 'sleep 0.3'", 1, "`driver`"),
+            ("driver = 'while read -r _ id; do echo ok $id; done'", 1, "`driver`"),
             ("driver = 'echo no library >&2; exit 7'", 3, "has ended with exit code 7: no library"),
             ("driver = 'echo hello; sleep 60'", 3, "printed `hello`"),
         ] {

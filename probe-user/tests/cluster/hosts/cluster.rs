@@ -466,6 +466,6 @@ fn a_cut_ends_when_its_controller_or_its_agent_is_killed(cluster: &Cluster) {
     cluster.hosts.wait_for("pg2").unwrap();
     shows_a_cut_on("pg2");
     drop(changes);
-    assert_eq!(watch.wait().unwrap().code(), Some(0));
+    assert_eq!(watch.wait().unwrap().code(), Some(3), "pg2 was not seen for a time");
     poll_until("the agent reverts and ends", Duration::from_mins(1), || cluster.traces("pg2").is_empty());
 }

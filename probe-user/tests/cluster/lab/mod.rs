@@ -4,6 +4,7 @@ mod half;
 mod heal;
 mod life;
 mod system;
+mod twin_timeline;
 mod two;
 mod versions;
 

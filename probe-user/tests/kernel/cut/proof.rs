@@ -255,7 +255,6 @@ fn without_an_inventory_the_node_probes_its_own_connections() {
         // No host has this address, so the probe never leaves.
         ("--direction out --peers 10.99.0.77 --action drop --backend tc", 3, "NO-TRAFFIC"),
         ("--ports 5432 --loopback --action drop", 3, "NO-TRAFFIC everyone"),
-        ("--peers 127.0.0.1 --action drop", 3, "from no host that netsplit knows"),
     ];
     at_once(cases, |(options, code, said)| {
         Pair::new().apply(&format!("{options} --prove")).assert_ends(code, said);

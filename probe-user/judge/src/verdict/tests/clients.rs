@@ -281,10 +281,11 @@ fn a_run_whose_cut_has_a_way_around_it_is_unknown() {
     let doubted = DoubtedCut { cut: "c0ffee".to_owned(), doubt: doubt.clone() };
     let story = Story::healthy().of_today().writing(-8.0, 60.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
     let story = story.tell(0.1, "", Source::Cut, doubted);
-    let result = judged(&story.reverted(30.0, "pg1").kept(61.0, |_, _| true), "");
+    let result = judged(&story.reverted(30.0, "pg1").rows(61.0, &[]), "");
     assert_eq!(result.figures.warnings, [Warning::UnprovenCut { doubt }]);
     assert_eq!(result.verdict, RunVerdict::Unknown);
-    assert!(result.reason.as_ref().is_some_and(|reason| reason.contains("fd00::2")), "{:?}", result.reason);
+    assert_eq!(result.grounds.fault.holds, Accepted::Unknown);
+    assert!(result.grounds.fault.said.contains("fd00::2"), "{:?}", result.grounds.fault);
 }
 
 #[test]

@@ -130,6 +130,7 @@ fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[ProbedEdge<'_>]) -> Vec
     let hits_by_rule = hits_between(before.hits, after.hits);
     let mut results = Vec::new();
     for (ProbedEdge { edge, probe }, met) in edges.iter().zip(&outcomes) {
+        let has_met_fault = *met == probe.expect;
         let (met, hits) = match hits_by_rule.get(&probe.by) {
             Some(&hits) => (met.clone(), hits),
             None => (ProbeMet::Failed("the counters of the rule cannot be read".to_owned()), 0),
@@ -143,7 +144,7 @@ fn at_once(hosts: &dyn ProbeHosts, cut: &CutId, edges: &[ProbedEdge<'_>]) -> Vec
             began,
             met,
             hits,
-            probes: probes_to_hit(&probe.by, edges, &outcomes),
+            probes: probes_to_hit(&probe.by, has_met_fault, edges, &outcomes),
             own_hits: probe.own_hits * u64::from(probe.tries.min(MOST_HIT_TRIES)),
         });
     }
@@ -178,11 +179,18 @@ fn discount_other_causes(met: &mut ProbeMet, probe: &PlannedProbe, without_link:
 }
 
 /// Returns how many of the probes a rule should have hit. `outcomes` has an entry for each edge.
-fn probes_to_hit(rule: &RuleId, edges: &[ProbedEdge<'_>], outcomes: &[ProbeMet]) -> u64 {
+///
+/// With `only_as_expected`, those that met something else are left out. So one probe that leaks does not discredit the others.
+fn probes_to_hit(
+    rule: &RuleId,
+    only_as_expected: bool,
+    edges: &[ProbedEdge<'_>],
+    outcomes: &[ProbeMet],
+) -> u64 {
     let mut count = 0;
     for (ProbedEdge { probe, .. }, met) in edges.iter().zip(outcomes) {
         // A rule for only some packets or connections may have let all tries of a probe pass.
-        let is_missed = probe.tries > 1 && *met != probe.expect;
+        let is_missed = (probe.tries > 1 || only_as_expected) && *met != probe.expect;
         if probe.by == *rule && met.could_be_hit() && !is_missed {
             count += 1;
         }
@@ -215,9 +223,13 @@ mod tests {
     use std::sync::Mutex;
 
     use super::*;
-    use netsplit_model::{lock, policy::Action, proof::ProbeKind};
+    use netsplit_model::{
+        lock,
+        policy::Action,
+        proof::{EdgeVerdict, ProbeKind},
+    };
 
-    /// Hosts on which the one rule drops each probe. It keeps the size of each batch.
+    /// Hosts on which the one rule drops each probe but the very first. It keeps the size of each batch.
     #[derive(Default)]
     struct Dropping(Mutex<Vec<usize>>);
 
@@ -227,20 +239,25 @@ mod tests {
 
     impl ProbeHosts for Dropping {
         fn count(&self, _: &CutId, _: Vec<Target>) -> Counted {
-            let packets = lock(&self.0).iter().sum::<usize>() as u64;
+            let packets = lock(&self.0).iter().sum::<usize>().saturating_sub(1) as u64;
             Counted { hits: vec![RuleHits { rule: rule(), packets }], without_link: Vec::new() }
         }
 
         fn probe(&self, probes: Vec<PlannedProbe>) -> Vec<ProbeMet> {
-            lock(&self.0).push(probes.len());
-            vec![ProbeMet::Silence; probes.len()]
+            let mut batches = lock(&self.0);
+            let mut met = vec![ProbeMet::Silence; probes.len()];
+            if batches.is_empty() {
+                met[0] = ProbeMet::Passes;
+            }
+            batches.push(probes.len());
+            met
         }
 
         fn note(&self, _: &CutId, _: Vec<EdgeProbe>) {}
     }
 
     #[test]
-    fn each_of_many_edges_is_probed_in_batches_of_a_limited_size() {
+    fn each_of_many_edges_is_probed_in_small_batches_and_gets_its_own_verdict() {
         let probe = PlannedProbe {
             from: Target::Local,
             to: ([10, 0, 0, 1], 5432).into(),
@@ -257,7 +274,9 @@ mod tests {
         let hosts = Dropping::default();
         let probes = probe_edges(&hosts, &CutId::random(), &edges);
         assert!(probes.iter().map(|probe| &probe.peer).eq(edges.iter().map(|edge| &edge.peer)));
-        assert!(probes.iter().all(|probe| probe.hits == probe.probes));
+        let judged = netsplit_model::proof::edges(&edges, &probes, &[]);
+        assert_eq!(judged[0].verdict, EdgeVerdict::Leaked);
+        assert!(judged[1..].iter().all(|edge| edge.verdict == EdgeVerdict::Confirmed));
         assert_eq!(lock(&hosts.0).iter().max(), Some(&AT_ONCE));
     }
 }

@@ -132,8 +132,9 @@ impl Enforcer for Ebpf {
     }
 
     fn has_unreadable_cuts(&self) -> bool {
-        if self.is_idle() {
-            return false;
+        if is_out_of_reach() {
+            // The folder exists only while there is a datapath.
+            return folder::root().exists() && !netsplit_host::is_in_user_namespace();
         }
         let is_unreadable = |datapath: &Datapath| {
             let read = || banks::check_version(&datapath.pins).and_then(|()| datapath.journal());

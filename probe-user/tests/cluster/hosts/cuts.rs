@@ -198,6 +198,38 @@ fn a_rule_for_the_controller_spares_a_jump_host_that_has_no_rule() {
     }
 }
 
+#[test]
+fn a_topology_spares_the_jump_to_a_further_address_and_cuts_the_rest_of_it() {
+    let hosts = Hosts::without_jump_host();
+    output_of(&mut hosts.netsplit(&["discover", "--plain", "ssh:pg1", "ssh:pg3"])).data();
+    for (host, further) in [("pg1", "192.168.77.1/24"), ("pg3", "192.168.77.3/24")] {
+        hosts.on(host, &["ip", "address", "add", further, "dev", "eth0"]);
+    }
+    let config = "User dba\nHost pg3\nHostName 192.168.77.3\nHostKeyAlias pg3\nProxyJump pg1\n";
+    fs::write(hosts.on_laptop(".ssh/config"), config).unwrap();
+    let _servers =
+        ["pg1", "pg3"].map(|host| hosts.within(host, || TcpListener::bind(("0.0.0.0", PORT)).unwrap()));
+    let reaches = |from: &str, to: &str| {
+        let to: SocketAddr = to.parse().unwrap();
+        hosts.within(from, || TcpStream::connect_timeout(&to, Duration::from_secs(1)).is_ok())
+    };
+    let ways = || {
+        [
+            reaches("pg1", "192.168.77.3:22"),
+            reaches("pg1", "192.168.77.3:5432"),
+            reaches("pg3", "192.168.77.1:22"),
+        ]
+    };
+    assert_eq!(ways(), [true; 3]);
+
+    let apply = "apply --cluster inventory.toml --topology edge pg1 pg3 --action drop --prove --for 60s";
+    let applied = output_of(&mut hosts.netsplit(&apply.split(' ').collect::<Vec<_>>()));
+    assert!(applied.code == Some(0) && applied.err.contains("CONFIRMED"), "{applied:?}");
+    assert_eq!(ways(), [true, false, false]);
+    output_of(&mut hosts.netsplit(&["revert", "--all", "--cluster", "inventory.toml"])).data();
+    assert_eq!(ways(), [true; 3]);
+}
+
 fn pg3_is_behind_a_jump_host_and_pg2_has_noexec(hosts: &Hosts) {
     let login = |words: &[&str]| output_of(hosts.laptop("ssh").args(words)).code == Some(0);
     assert!(!login(&["-o", "ConnectTimeout=3", "-J", "none", "pg3", "true"]));

@@ -16,6 +16,7 @@ use crate::{
     verdict::RunResult,
 };
 use netsplit_model::{
+    accept::{Accept, CountLimit},
     causes::Failure,
     cluster::{Healed, Inventory},
 };
@@ -85,7 +86,12 @@ impl ClusterPool for Pool<'_> {
             Some(Trouble::Refused) => {
                 Story::healthy().writing(0.0, 1.0).over(1.0, 99, Some("a protected address"))
             }
-            _ => story(&self.cluster, Some(scenario.accept.clone()), splits).of_today(),
+            _ => {
+                // The story is an old record, in which only this key makes the writes of all clients count.
+                let accept =
+                    Accept { lost_writes_anywhere: Some(CountLimit::AtMost(0)), ..scenario.accept.clone() };
+                story(&self.cluster, Some(accept), splits)
+            }
         }
         .events;
         let lines: Vec<_> = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n").collect();

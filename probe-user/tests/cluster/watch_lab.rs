@@ -88,13 +88,16 @@ fn a_cluster_is_shown_while_it_is_cut() {
         assert!(node == leader || row.contains(" B ") || row.contains(" kB "), "its lag: {row}");
     }
 
+    assert_eq!(netsplit(&["watch", "--cluster", &inventory, "--for", "1s"]).code, Some(0));
     cut_and_revert(&terminal, &inventory, &leader, [&mut plain, &mut json]);
     the_lab_goes_and_comes_back(&terminal, lab, &leader);
 
+    // The second lab is gone, too. A watch has seen its servers end, or only misses its network.
     terminal.press(b"q");
-    assert_eq!(terminal.code(PATIENCE), Some(0));
+    for code in [terminal.code(PATIENCE), plain.leave_alone(), json.leave_alone()] {
+        assert!(matches!(code, Some(1 | 3)), "{code:?}");
+    }
     assert_eq!(terminal.left_behind(), Vec::<String>::new());
-    assert_eq!((plain.leave_alone(), json.leave_alone()), (Some(0), Some(0)));
 }
 
 fn cut_and_revert(terminal: &Terminal, inventory: &str, leader: &str, [plain, json]: [&mut Piped; 2]) {

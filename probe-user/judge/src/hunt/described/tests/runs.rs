@@ -16,7 +16,7 @@ use crate::{
     verdict::RunResult,
 };
 use netsplit_model::{
-    accept::{Accept, CountLimit},
+    accept::CountLimit,
     causes::Failure,
     cluster::{Healed, Inventory},
 };
@@ -88,8 +88,8 @@ impl ClusterPool for Pool<'_> {
             }
             _ => {
                 // The story is an old record, in which only this key makes the writes of all clients count.
-                let accept =
-                    Accept { lost_writes_anywhere: Some(CountLimit::AtMost(0)), ..scenario.accept.clone() };
+                let mut accept = scenario.accept.clone();
+                accept.lost_writes_anywhere = Some(CountLimit::AtMost(0));
                 story(&self.cluster, Some(accept), splits)
             }
         }

@@ -9,6 +9,8 @@
 //!
 //! Among the cuts by nft, and among those by eBPF, the earlier one comes first.
 
+use std::collections::BTreeSet;
+
 use ipnet::IpNet;
 
 use super::{Backend, CutId, CutStatus, HookStatus, Lapse, RuleStatus};
@@ -192,14 +194,29 @@ impl<'a> RuleInPlace<'a> {
         if !self.cut.holds(self.status) {
             return None;
         }
-        // The controller can know more than the place itself.
-        self.stopped_by(false).or_else(|| self.stopped_by(true))
+        if let Some(hidden_by) = self.stopped_by(false) {
+            return Some(hidden_by);
+        }
+        let hidden_by = self.stopped_by(true)?;
+        (!self.hits_forwarded_packets(&hidden_by)).then_some(hidden_by)
+    }
+
+    /// Returns whether the node can be a router, and the rule was still hit after these cuts had begun to hit. They stop only the
+    /// packets for the node's own addresses.
+    fn hits_forwarded_packets(&self, hidden_by: &[CutId]) -> bool {
+        let interfaces = self.cut.hooks.iter().map(|hook| &hook.interface).filter(|name| *name != "lo");
+        if interfaces.collect::<BTreeSet<_>>().len() < 2 {
+            return false;
+        }
+        let cuts = self.places.iter().flat_map(|place| &place.cuts);
+        let rules = cuts.filter(|cut| hidden_by.contains(&cut.id)).flat_map(|cut| &cut.rules);
+        let all_began = rules.filter_map(|rule| rule.first).max();
+        self.status.last.zip(all_began).is_some_and(|(last, began)| last > began)
     }
 
     /// Returns the cuts that stop all packets of the rule. Only `with_senders` do those of other places count.
     fn stopped_by(&self, with_senders: bool) -> Option<Vec<CutId>> {
-        // Senders stop only the packets for the node's own addresses. A hit may show that it gets others, too.
-        if with_senders && (self.place().addresses.is_empty() || self.status.packets > 0) {
+        if with_senders && self.place().addresses.is_empty() {
             return None;
         }
         let mut hidden_by = Vec::new();

@@ -278,6 +278,8 @@ fn a_cut_with_a_known_way_around_it_is_not_confirmed() {
         ("peers = ['pg2'], all_addresses = false", false, 0, "CONFIRMED"),
         ("peers = ['10.99.0.2']", false, 0, "CONFIRMED"),
         ("ports = [5432]", true, 3, "misses the connections that NAT leads from port 80"),
+        ("ports = [5432], except = { peers = ['10.99.0.77'] }", true, 3, "that NAT leads from port 80"),
+        ("except = { ports = [80] }", true, 0, "CONFIRMED"),
         ("ports = [80, 5432]", true, 0, "CONFIRMED"),
     ];
     at_once(cases, |(keys, has_nat, code, said)| {

@@ -115,13 +115,13 @@ impl Roles {
         policy: &Policy,
         plan: &Plan,
         targets: &Targets<'_>,
-        ask: impl FnMut(&Target, &Lookup) -> Result<Vec<Found>, String>,
+        mut ask: impl FnMut(&Target, &Lookup) -> Result<Vec<Found>, String>,
     ) -> AddressSurvey {
         let Some(cluster) = targets.cluster.map(Inventory::with_lab_machines) else {
             return AddressSurvey::default();
         };
         let mut roles = self.clone();
-        let Ok(full_plan) = resolve_asking(&with_all_addresses(policy), targets, &mut roles, ask) else {
+        let Ok(full_plan) = resolve_asking(&with_all_addresses(policy), targets, &mut roles, &mut ask) else {
             return AddressSurvey::default();
         };
         let mut doubts = Vec::new();
@@ -134,6 +134,14 @@ impl Roles {
                 "netsplit does not know whether {} has further addresses, and cuts none of them: {why}",
                 cluster.name_of_host(host)
             )));
+        }
+        // A peer can also escape a rule with `all_addresses = false`, if its address changes. That shows only against the old ones.
+        let peers: Vec<_> =
+            plan.nodes.iter().flat_map(|node| &node.rules).flat_map(|rule| &rule.peers).collect();
+        for machine in cluster.machines() {
+            if peers.contains(&&IpNet::from(machine.address)) && spares_further_addresses(policy) {
+                roles.find_out(&machine.transport, Lookup::Addresses, &mut ask);
+            }
         }
         AddressSurvey::new(doubts, policy, plan, &cluster, &roles)
     }
@@ -172,6 +180,12 @@ fn with_all_addresses(policy: &Policy) -> Policy {
         }
     }
     policy
+}
+
+/// Returns whether a rule or a topology says `all_addresses = false`.
+fn spares_further_addresses(policy: &Policy) -> bool {
+    policy.rules.iter().any(|rule| rule.spares_further_addresses)
+        || policy.topologies.iter().any(|topology| !topology.terms.has_all_addresses())
 }
 
 /// Returns whether a rule on this node has the address among its peers.

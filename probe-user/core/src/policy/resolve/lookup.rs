@@ -121,6 +121,17 @@ impl Roles {
         answers.get(&question).map(Some).ok_or(Why::Unasked { on: Box::new(question.0), lookup: question.1 })
     }
 
+    /// Asks a question, unless it has an answer.
+    pub(super) fn find_out(
+        &mut self,
+        on: &Target,
+        lookup: Lookup,
+        ask: impl FnOnce(&Target, &Lookup) -> Result<Vec<Found>, String>,
+    ) {
+        let answers = &mut self.answers.get_or_insert_default().0;
+        answers.entry((on.clone(), lookup)).or_insert_with_key(|(on, lookup)| ask(on, lookup));
+    }
+
     /// Returns the targets that gave no answer to a question, each with the reason.
     pub(super) fn failures(&self, asked: &Lookup) -> impl Iterator<Item = (&Target, &String)> {
         let answers = self.answers.iter().flat_map(|answers| &answers.0);

@@ -100,7 +100,7 @@ fn of_own_clients(translation: &Translation, rule: &PlannedRule, own: &[IpNet]) 
             Direction::Out => Direction::In,
             Direction::Both => Direction::Both,
         };
-    } else if names_peer_server(rule, from) {
+    } else if names_peer_server(rule, from) && translation.can_be_for(&rule.peers, own) {
         fix.peer_ports = translated(&rule.peer_ports, translation.new_ports());
     } else {
         return None;
@@ -116,7 +116,9 @@ fn on_lo(translation: &Translation, rule: &PlannedRule, own: &[IpNet]) -> Option
     let (ports, addresses, of_requests) = if [asked, real].iter().any(|end| names_own_server(rule, end, own))
     {
         (&mut fix.ports, &mut fix.addresses, Direction::In)
-    } else if names_peer_server(rule, asked) || rule.loopback && names_peer_server(rule, real) {
+    } else if names_peer_server(rule, asked) && translation.can_be_for(&rule.peers, own)
+        || rule.loopback && names_peer_server(rule, real)
+    {
         (&mut fix.peer_ports, &mut fix.peers, Direction::Out)
     } else {
         return None;
@@ -138,12 +140,21 @@ fn on_lo(translation: &Translation, rule: &PlannedRule, own: &[IpNet]) -> Option
     Some(fix)
 }
 
-/// Returns whether a rule is what an exception has left of all ports, or of all addresses.
-pub(super) fn has_exception(rule: &PlannedRule) -> bool {
-    let is_rest =
-        |ports: &Vec<PortRange>| ports.len() > 1 && ports.iter().any(|range| range.last == u16::MAX);
-    [&rule.ports, &rule.peer_ports].into_iter().any(is_rest)
-        || rule.peers.iter().chain(&rule.addresses).any(|prefix| prefix.prefix_len() == 1)
+/// Returns a rule with all ports, or all addresses, where it has what an exception has left of them. NAT from a port that the
+/// policy excepts is no detour.
+pub(super) fn without_exceptions(rule: &PlannedRule) -> PlannedRule {
+    let mut whole = rule.clone();
+    for ports in [&mut whole.ports, &mut whole.peer_ports] {
+        if ports.len() > 1 && ports.iter().any(|range| range.last == u16::MAX) {
+            ports.clear();
+        }
+    }
+    for prefixes in [&mut whole.peers, &mut whole.addresses] {
+        if prefixes.iter().any(|prefix| prefix.prefix_len() == 1) {
+            prefixes.clear();
+        }
+    }
+    whole
 }
 
 /// Returns the other hosts to which NAT leads connections, and whose packets a rule judges.
@@ -174,6 +185,11 @@ fn with_new_source(translation: &Translation, rule: &PlannedRule) -> Option<Plan
 impl Translation {
     fn has_protocol_of(&self, rule: &PlannedRule) -> bool {
         self.protocol.is_none_or(|protocol| [protocol, Protocol::Any].contains(&rule.protocol))
+    }
+
+    /// Returns whether it can apply to a connection for one of these addresses.
+    fn can_be_for(&self, addresses: &[IpNet], own: &[IpNet]) -> bool {
+        !self.is_for_own_address || share_address(addresses, own)
     }
 
     fn new_ports(&self) -> &[PortRange] {

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 
 use super::{
     Nat,
-    detour::{detours, has_exception, is_translated_on_lo, judged_targets},
+    detour::{detours, is_translated_on_lo, judged_targets, without_exceptions},
 };
 use crate::backend::{
     links::addresses,
@@ -61,7 +61,8 @@ impl<'a> NodeWithNat<'a> {
     /// Returns a doubt for each way in which NAT makes a rule differ from what it says.
     pub(in crate::backend) fn doubts(&self, by_nft: bool) -> Vec<CutDoubt> {
         let mut doubts = Vec::new();
-        for rule in &self.node.rules {
+        let whole_rules: Vec<_> = self.node.rules.iter().map(without_exceptions).collect();
+        for (rule, whole) in self.node.rules.iter().zip(&whole_rules) {
             let mut warn = |kind: DoubtKind, what: &str| {
                 doubts.push(kind.saying(format!("on {}, rule {} {what}", self.node.node, rule.origin + 1)));
             };
@@ -81,7 +82,7 @@ impl<'a> NodeWithNat<'a> {
             if rule.narrowing.spares_forwarded() || rule.narrowing.pulls_cable() {
                 continue;
             }
-            if has_exception(rule) {
+            if rule != whole {
                 let targets = judged_targets(&self.nat, rule, &self.own);
                 if rule.interfaces.is_empty() && !targets.is_empty() {
                     warn(
@@ -92,23 +93,20 @@ impl<'a> NodeWithNat<'a> {
                         ),
                     );
                 }
-                continue;
             }
-            let found: BTreeSet<_> = detours(&self.nat, rule, &self.node.rules, &self.own)
-                .iter()
-                .map(ToString::to_string)
-                .collect();
+            let found: BTreeSet<_> =
+                detours(&self.nat, whole, &whole_rules, &self.own).iter().map(ToString::to_string).collect();
             for detour in found.iter().take(MOST_DETOURS) {
                 warn(DoubtKind::NatDetour, detour);
             }
-            let names_ends = !(rule.ports.is_empty()
-                && rule.peer_ports.is_empty()
-                && rule.peers.is_empty()
-                && rule.addresses.is_empty());
+            // A rule that names only peers hits all their packets on the wire, whatever NAT does on this node.
+            let names_ends =
+                !(whole.ports.is_empty() && whole.peer_ports.is_empty() && whole.addresses.is_empty());
             if found.len() > MOST_DETOURS || self.nat.is_incomplete && names_ends {
                 warn(
                     DoubtKind::UnlistedNat,
-                    "may miss connections, because netsplit cannot list all of the node's NAT. Name arrivals as they are before NAT, \
+                    "may miss connections, because netsplit cannot list all of the node's NAT. It needs the program `nft` for that, and cannot follow maps or IPVS. \
+                     Name arrivals as they are before NAT, \
                      and the node's own connections as they are after it; `conntrack -L` shows both",
                 );
             }

@@ -1,6 +1,6 @@
 //! Reads translations from the text of `nft list table` and of `iptables-save`. nft's JSON hides the targets of iptables. Pure.
 //!
-//! Only addresses, ports and the protocol count as conditions. So a translation may apply to fewer packets than it seems.
+//! Only addresses, ports, the protocol and a local destination count as conditions. So a translation may apply to fewer packets than it seems.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,6 +26,8 @@ pub(super) struct Translation {
     pub(super) stage: Stage,
     pub(super) protocol: Option<Protocol>,
     pub(super) from: End,
+    /// Whether it applies only to connections for the node's own addresses, as for a port that Docker publishes.
+    pub(super) is_for_own_address: bool,
     /// Without an address, the node's own. Without ports, the same ones.
     pub(super) to: End,
 }
@@ -51,6 +53,7 @@ pub(super) struct End {
 #[derive(Clone, Default)]
 struct Conditions {
     protocol: Option<Protocol>,
+    is_for_own_address: bool,
     source: End,
     destination: End,
 }
@@ -84,6 +87,7 @@ impl Nat {
                             stage,
                             protocol: conditions.protocol,
                             from,
+                            is_for_own_address: conditions.is_for_own_address,
                             to,
                         }),
                         None => self.is_incomplete = true,
@@ -183,6 +187,9 @@ impl Conditions {
         });
         Self {
             protocol: protocol.or(self.protocol),
+            is_for_own_address: self.is_for_own_address
+                || after(words, &["--dst-type"]) == Some("LOCAL")
+                || words.windows(3).any(|three| three == ["daddr", "type", "local"]),
             source: end(&self.source, &["saddr", "-s"], &["sport", "--sport", "--sports"]),
             destination: end(&self.destination, &["daddr", "-d"], &["dport", "--dport", "--dports"]),
         }

@@ -74,6 +74,23 @@ fn each_detour_names_the_rule_that_cuts_it() {
 }
 
 #[test]
+fn a_published_port_is_no_detour_around_a_rule_for_another_host() {
+    let policy = "rule = [{ node = 'local', action = 'drop', direction = 'out', peers = ['10.0.0.2'], peer_ports = [15432] }]";
+    let policy = parse("cut.toml", policy).unwrap();
+    let plan = resolve(&policy, &Targets { cluster: None, local: Target::Local }, &Roles::default()).unwrap();
+    let rules = &plan.nodes[0].rules;
+    for (text, is_detour) in [
+        (NFT.to_owned(), true),
+        (NFT.replace("127.0.0.0/8 jump", "127.0.0.0/8 fib daddr type local jump"), false),
+        (IPTABLES.replace("127.0.0.0/8 -j", "127.0.0.0/8 -m addrtype --dst-type LOCAL -j"), false),
+    ] {
+        let nat = read(&text);
+        let found = detours(&nat, &rules[0], rules, &["10.0.0.1/32".parse().unwrap()]);
+        assert_eq!(!found.is_empty(), is_detour, "{text}");
+    }
+}
+
+#[test]
 fn a_target_that_the_text_does_not_show_is_unknown() {
     for (shown, hidden) in [
         ("dnat to 172.17.0.2:5432", "xt target \"DNAT\""),

@@ -19,12 +19,12 @@ pub(in crate::backend) fn doubts(node: &NodePlan) -> Vec<CutDoubt> {
 /// Returns whether the calling thread's network namespace may pass on the packets of other hosts.
 pub(crate) fn forwards_packets() -> bool {
     let Ok(links) = Links::read() else { return true };
-    links.has_switch() || is_router(&links)
+    may_forward(&links)
 }
 
-/// A container forwards by default, and has only `lo` and one other interface.
-fn is_router(links: &Links) -> bool {
-    links.iter().filter(|link| link.is_up).count() > 2 && forwards()
+fn may_forward(links: &Links) -> bool {
+    // A container forwards by default, and has only `lo` and one other interface.
+    links.has_switch() || links.iter().filter(|link| link.is_up).count() > 2 && forwards()
 }
 
 /// Names each rule that should answer the packets which the node only passes on, where netfilter cannot.
@@ -37,10 +37,9 @@ fn unanswered(node: &NodePlan) -> Vec<CutDoubt> {
         return Vec::new();
     }
     let Ok(links) = Links::read() else { return Vec::new() };
-    let forwards_packets = links.has_switch() || is_router(&links);
     let mut all = Vec::new();
     for rule in rules {
-        let (kind, what) = if rule.direction != Direction::In && forwards_packets {
+        let (kind, what) = if rule.direction != Direction::In && may_forward(&links) {
             (DoubtKind::ForwardedPacketsLeave, "lets forwarded packets leave, such as those of containers")
         } else if links.has_switch() {
             (DoubtKind::UnansweredFrames, "may drop the frames that a bridge forwards without an answer")

@@ -56,7 +56,11 @@ fn legacy_families(table: &str) -> impl Iterator<Item = &'static str> {
 }
 
 fn legacy_rules(family: &str, table: &str) -> Option<String> {
-    let mut save = Command::new(format!("{family}tables-legacy-save"));
+    saved_rules(&format!("{family}tables-legacy-save"), table)
+}
+
+fn saved_rules(program: &str, table: &str) -> Option<String> {
+    let mut save = Command::new(program);
     let output = save.args(["-t", table]).env("PATH", search_path()).output().ok()?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
@@ -106,11 +110,15 @@ pub(in crate::backend) fn read_nat() -> Option<Nat> {
     for (family, name) in listed.unwrap_or_default() {
         // nft reads its arguments as commands, and the name comes from another program.
         let is_word = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-./".contains(letter));
-        tables.push(if is_word {
-            nft("list its rules", &["-t", "list", "table", family, &name], "").ok()
-        } else {
-            None
-        });
+        let mut text = None;
+        if is_word {
+            text = nft("list its rules", &["-t", "list", "table", family, &name], "").ok();
+        }
+        // A host with Docker has iptables, but may lack nft.
+        if text.is_none() && name == "nat" && ["ip", "ip6"].contains(&family) {
+            text = saved_rules(&format!("{family}tables-nft-save"), "nat");
+        }
+        tables.push(text);
     }
     for family in legacy_families("nat") {
         tables.push(legacy_rules(family, "nat"));

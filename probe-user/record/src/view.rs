@@ -1,6 +1,9 @@
 //! The cluster as its observers see it at one moment, rebuilt from events.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use crate::{Claims, KubernetesView};
 use netsplit_model::{
@@ -65,6 +68,10 @@ pub struct View {
     pub synchronous_mode: bool,
     /// Whether it is a standby cluster, which only replays another one. None of its nodes is writable.
     pub standby_cluster: bool,
+    /// The hosts from which a standby cluster streams. Empty if it replays only an archive.
+    pub sources: Vec<IpAddr>,
+    /// The revision of the record, or 0 if it names none. `None` in a live view.
+    pub revision: Option<u32>,
     /// What Kubernetes says, if the nodes are pods.
     pub kubernetes: KubernetesView,
 }
@@ -75,6 +82,7 @@ impl View {
         matches!(
             kind,
             EventKind::Environment
+                | EventKind::Revision
                 | EventKind::LeaderKey
                 | EventKind::Role
                 | EventKind::Writable
@@ -112,7 +120,9 @@ impl View {
             Observation::Environment(on) => {
                 self.kind = on.after.kind();
                 self.set_up(&on.after.patroni);
+                self.revision.get_or_insert(0);
             }
+            Observation::Revision(revision) => self.revision = Some(revision.after.number),
             Observation::List(list) => {
                 // Without a leader, the list does not show what kind of cluster it is.
                 let mut roles = list.after.0.members.values().map(|member| member.role.as_str());
@@ -146,6 +156,7 @@ impl View {
         self.nostream.clone_from(&patroni.nostream);
         self.synchronous_mode = patroni.synchronous == Some(true);
         self.standby_cluster = patroni.standby_cluster.is_some();
+        self.sources = patroni.standby_cluster.clone().unwrap_or_default();
     }
 
     /// The followers may speak first. That is no time without a leader.

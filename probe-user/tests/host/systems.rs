@@ -183,6 +183,17 @@ mod privileged {
     }
 
     #[test]
+    fn doctor_says_that_the_health_is_unknown_without_a_role() {
+        let project = project();
+        let nodes = fs::read_to_string(project.path().join("nodes.toml")).unwrap();
+        for (ready, code, words) in [("", 3, "[system] has no `role`"), ("ready = 'true'", 0, "Ready")] {
+            let text = format!("[system]\nkind = 'commands'\nfailover = '2s'\n{ready}\n{nodes}");
+            fs::write(project.path().join("bare.toml"), text).unwrap();
+            assert_says(&project, "doctor --cluster bare.toml", code, &[words]);
+        }
+    }
+
+    #[test]
     fn doctor_tries_a_driver_and_recommends_one_for_a_slow_write() {
         let project = project();
         let inventory = fs::read_to_string(project.path().join("cluster.toml")).unwrap();

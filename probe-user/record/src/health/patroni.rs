@@ -10,6 +10,9 @@ use netsplit_model::events::{Inside, NodeRole, PortState, RestState, Streaming, 
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
 const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
 
+/// The first revision whose runs ask a node itself where no list can show its stream. A verdict asks no more than its run has waited for.
+const ASKS_THE_NODE: u32 = 3;
+
 pub(super) struct Patroni;
 
 impl Healthy for Patroni {
@@ -164,7 +167,30 @@ impl View {
         }
         // If netsplit cannot look inside the leader, only the standby's own word is known.
         let is_leader_watched = self.inside.contains_key(leader) || self.replication.contains_key(leader);
-        !is_leader_watched || self.is_listed_as_streaming(standby)
+        !is_leader_watched
+            || self.is_listed_as_streaming(standby)
+            || self.may_stream_from_unseen(standby, leader)
+    }
+
+    /// Returns whether a standby says that it streams, and netsplit does not see another standby, which could be its source.
+    fn may_stream_from_unseen(&self, standby: &str, leader: &str) -> bool {
+        let says_so =
+            matches!(self.receivers.get(standby), Some(Some(WalReceiver::Streaming | WalReceiver::Hidden)));
+        if !says_so || !self.asks_the_node() {
+            return false;
+        }
+        let nodes = self.rest.keys().chain(&self.unseen);
+        nodes.filter(|node| *node != standby && *node != leader).any(|node| match self.inside_now(node) {
+            None => true,
+            // It is down, so nothing streams from it.
+            Some(None) => false,
+            // A server that refuses netsplit's session keeps its last state, and has no list.
+            Some(Some(_)) => self.replication.get(node) == Some(&None),
+        })
+    }
+
+    fn asks_the_node(&self) -> bool {
+        self.revision.is_none_or(|revision| revision >= ASKS_THE_NODE)
     }
 
     /// Returns whether any node lists the standby as streaming from it. PostgreSQL shows the state only to some logins.
@@ -189,8 +215,47 @@ impl View {
         if replaying.peek().is_some() {
             return replaying.any(|(name, _)| name == leader);
         }
-        // No other member shows what this version lists, so the word of the only one counts.
-        let is_alone = self.list.as_ref().is_some_and(|list| list.members.len() == 1);
-        !(is_alone && self.denies_streaming(leader))
+        // An older Patroni lists each member as `running`. A leader that has a source then has to say itself that it streams.
+        self.sources.is_empty() || !self.asks_the_node() || !self.denies_streaming(leader)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::story::{NODES, Story};
+    use netsplit_model::events::{InsideState, Source, WalReceiver};
+
+    #[test]
+    fn a_standby_leader_that_no_list_shows_is_asked_itself() {
+        let running = [("pg1", "standby_leader", "running"), ("pg2", "replica", "running")];
+        let without_stream = |sources: &[[u8; 4]]| {
+            Story::standby_cluster()
+                .set_up(|it| it.standby_cluster = Some(sources.iter().map(|host| (*host).into()).collect()))
+                .list(1.0, &running)
+                .tell(1.0, "pg1", Source::Postgres, Some(WalReceiver::NotStreaming))
+        };
+        let source = [[10, 0, 0, 1]];
+        for (case, story, lacks) in [
+            ("a source", without_stream(&source).of_today(), &["it does not replay the other cluster"][..]),
+            ("only an archive", without_stream(&[]).of_today(), &[]),
+            ("an old record", without_stream(&source), &[]),
+        ] {
+            assert_eq!(story.view().lacks_of_node("pg1"), lacks, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_standby_can_stream_from_a_node_that_is_not_seen() {
+        let unlisted = Story::healthy().of_today().streaming(1.0, "pg1", &["pg2"]).tell(
+            1.0,
+            "pg3",
+            Source::Postgres,
+            Some(WalReceiver::Streaming),
+        );
+        assert_eq!(unlisted.view().lacks(&NODES), ["pg3: it does not stream"]);
+        for state in [InsideState::Unseen { unseen: "no agent".to_owned() }, InsideState::Silent] {
+            let view = unlisted.clone().tell(2.0, "pg2", Source::Postgres, state.clone()).view();
+            assert_eq!(view.lacks_of_node("pg3").is_empty(), state != InsideState::Silent, "{state:?}");
+        }
     }
 }

@@ -7,6 +7,7 @@ use netsplit_model::{
     agent::{Ability, Agent, CheckResult, Risk},
     cluster::Inventory,
     events::Event,
+    system::SystemKind,
 };
 
 const WHAT: &str = "health";
@@ -24,11 +25,13 @@ pub(super) fn check(
     events: &Receiver<Event>,
     findings: &mut Vec<CheckResult>,
 ) {
-    // Without roles, only the system's commands show its health, and they were tried already.
-    if findings.iter().any(CheckResult::prevents_tests) || cluster.why_no_roles().is_some() {
+    // An inventory of plain nodes describes no cluster that could be healthy.
+    if findings.iter().any(CheckResult::prevents_tests) || cluster.kind() == SystemKind::Nodes {
         return;
     }
-    add(&crate::health::check(cluster, agent, events, PATIENCE), findings);
+    // Without roles, only `ready` shows the health, and it has just been tried.
+    let patience = if cluster.why_no_roles().is_some() { Duration::ZERO } else { PATIENCE };
+    add(&crate::health::check(cluster, agent, events, patience), findings);
 }
 
 /// The watch replaces what the Patronis said a moment earlier. Their fix for a standby stays.

@@ -14,10 +14,16 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// An expression that is true if a standby has replayed more WAL than its source has. Each login may evaluate it.
 ///
 /// The source names the end of its WAL in `latest_end_lsn`. If the login may not see that, the end of the received WAL stands for it.
-/// The replay is read first, so a standby that follows is never beyond either.
-pub(crate) const IS_AHEAD_OF_SOURCE: &str = "pg_last_wal_replay_lsn() >
-    (SELECT greatest(latest_end_lsn, pg_last_wal_receive_lsn()) FROM pg_stat_wal_receiver
-      WHERE coalesce(status, 'streaming') = 'streaming')";
+/// The replay is read first, because both positions move. A standby that has just connected is ahead until it has received its last WAL file
+/// again.
+///
+/// A switch to the next WAL file moves the replay to the end of a file before the rest of that has arrived. So a position at a whole
+/// megabyte, the smallest size of a file, does not count. A standby that is really ahead cannot begin to stream from the end of a file.
+pub(crate) const IS_AHEAD_OF_SOURCE: &str = "(
+    SELECT (replayed - '0/0'::pg_lsn) % 1048576 <> 0
+       AND replayed > (SELECT greatest(latest_end_lsn, pg_last_wal_receive_lsn()) FROM pg_stat_wal_receiver
+                        WHERE coalesce(status, 'streaming') = 'streaming')
+      FROM pg_last_wal_replay_lsn() AS replayed)";
 
 const MAY_READ: &str =
     "SELECT has_function_privilege('pg_catalog.pg_read_file(text, bigint, bigint, boolean)', 'EXECUTE')";

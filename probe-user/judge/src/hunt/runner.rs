@@ -25,7 +25,7 @@ use crate::{
 };
 use netsplit_model::{
     cluster::{Inventory, healing_patience},
-    events::{Event, Revision},
+    events::{Event, Revision, Watched},
     lock,
 };
 use netsplit_record::{
@@ -239,12 +239,17 @@ fn is_only_cut_short(result: &RunResult) -> bool {
         figures.outage_end,
         Some(OutageEnd::Revert | OutageEnd::Step { .. } | OutageEnd::Several { .. })
     );
+    // Another gap makes its own figure unknown.
+    let mut unseen = result.grounds.gaps.iter().flat_map(|gap| &gap.of);
     let is_seen = result.is_valid()
-        && result.grounds.gaps.is_empty()
+        && !unseen.any(|of| matches!(of, Watched::Client(_)))
         && result.other_cuts.is_empty()
         && figures.lost_writes.value.is_some();
     let is_a_wait = |criterion: &Criterion<'_>| match criterion {
-        Criterion::Figure(row) => row.figure.value.is_some() && criterion.severity() >= Severity::Outage,
+        Criterion::Figure(row) => {
+            row.figure.value.is_some()
+                && matches!(criterion.severity(), Severity::Outage | Severity::PartialOutage)
+        }
         _ => false,
     };
     has_ended_with_fault && is_seen && result.assessment().judged(Accepted::Unknown).iter().all(is_a_wait)

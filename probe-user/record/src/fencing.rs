@@ -235,11 +235,11 @@ fn is_with_a_step(ordered: &[&Event], node: &str, last_sign: BootInstant) -> boo
 mod tests {
     use super::*;
     use crate::{
-        Coverage, History, Unseen,
+        Coverage, Unseen,
         history::read_client,
         in_order,
         story::{Story, boot},
-        zero,
+        went_down_with_its_node,
     };
     use netsplit_model::{
         cluster::{Inventory, Timings},
@@ -350,8 +350,9 @@ mod tests {
                 why: String::new(),
                 caught_up: false,
             };
-            let history = History::of(&ordered, zero(&story.events).unwrap());
-            assert_eq!(history.went_down_with_its_node(&client, &gap), has_missed_nothing);
+            assert_eq!(went_down_with_its_node(&client, &gap, &fencings(&ordered)), has_missed_nothing);
+            let history = crate::History::of(&ordered, crate::zero(&story.events).unwrap());
+            assert_eq!(history.was_down_in(&client, &gap), has_missed_nothing);
         }
     }
 

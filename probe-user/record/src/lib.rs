@@ -97,7 +97,10 @@ pub use {
         ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,
         Place, STEADY, Stops,
     },
-    history::{Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait},
+    history::{
+        Defect, HARMFUL_WAIT, RecoveryDoubt, Replication, UnreplicatedTime, WaitEnd, WriteWait,
+        went_down_with_its_node,
+    },
     marks::recording,
     members::MemberReturn,
     pair::{

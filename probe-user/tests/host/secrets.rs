@@ -9,6 +9,10 @@ use netsplit_fakes::terminal::Terminal;
 
 /// The first password is an ordinary word. The error is so long that netsplit shortens it inside the second one.
 const SYSTEM: &str = r#"
+[accept]
+lost_writes = "any"
+split_brain = "any"
+because = "The system has no `write`."
 [system]
 kind = "commands"
 failover = "5s"

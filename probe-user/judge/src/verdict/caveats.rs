@@ -16,17 +16,20 @@ pub(super) fn weigh(run: &RecordedRun<'_>, not_checked: &[NotChecked], findings:
             worsen(&mut findings.grounds.fault, warning.consequence(), said);
         }
     }
+    // The verdict on a cluster that has not recovered, or that was not awaited, does not depend on these.
+    if findings.grounds.recovery.holds != Accepted::Yes || run.accept.recovery == Some(TimeLimit::Any) {
+        return;
+    }
     for entry in not_checked {
-        if let NotChecked::DataOfAllNodes { .. } = entry {
-            if let Some(diverged) = findings.figures.diverged.as_mut().filter(|figure| figure.limit.is_some())
-            {
-                diverged.accepted = diverged.accepted.max(accepted(entry.consequence()));
-            }
-        } else if run.accept.recovery != Some(TimeLimit::Any) {
+        if !matches!(entry, NotChecked::DataOfAllNodes { .. }) {
             let said = format!(
                 "netsplit has not checked {entry}; `recovery = \"any\"` in [accept] does without that"
             );
             worsen(&mut findings.grounds.recovery, entry.consequence(), said);
+        } else if let Some(diverged) = &mut findings.figures.diverged
+            && diverged.limit.is_some()
+        {
+            diverged.accepted = diverged.accepted.max(accepted(entry.consequence()));
         }
     }
 }

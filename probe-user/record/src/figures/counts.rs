@@ -111,7 +111,7 @@ pub(super) fn surplus(
 }
 
 fn has_unread_writes(client: &ClientResult) -> bool {
-    client.acknowledged > Some(0) && client.stored_twice.is_none()
+    client.acknowledged > Some(0) && client.lost_writes.is_none()
 }
 
 /// Adds up one count of all clients that write. A `gap` makes the sum a lower bound.

@@ -102,7 +102,7 @@ impl History {
     fn hidden_losses<'c>(&self, client: &'c ClientHistory, zero: BootInstant) -> Option<LossBasis<'c>> {
         let before_takeover =
             |gap: &Unseen| self.last_takeover.is_some_and(|at| gap.is_long() && gap.overlaps(zero, at));
-        let mut gaps = client.gaps.iter().filter(|gap| !self.went_down_with_its_node(client, gap));
+        let mut gaps = client.gaps.iter().filter(|gap| !self.was_down_in(client, gap));
         let gap = gaps.find(|gap| gap.cause == GapCause::Connection || before_takeover(gap));
         match gap {
             Some(gap) => Some(LossBasis::ClientUnseen { client: &client.name, gap }),

@@ -21,7 +21,7 @@ pub use ending::{Intervention, OutageEnd};
 pub use other_cuts::CutByHand;
 pub use places::{ActionDone, Layout, LinksCut, Place};
 pub(crate) use read::read_client;
-pub use read::{blind_spots, unseen};
+pub use read::{blind_spots, unseen, went_down_with_its_node};
 pub(crate) use unreplicated::Doubt as ReplicationDoubt;
 pub use unreplicated::{HARMFUL_WAIT, Replication, UnreplicatedTime, WaitEnd, WriteWait};
 

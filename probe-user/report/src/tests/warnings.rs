@@ -92,5 +92,5 @@ fn only_a_scenario_is_told_of_its_step() {
     let of_policy = applied().tell(-9.0, "", Source::Cut, MadeFrom { file: "cut.toml".to_owned() });
     let [own, made] = [applied(), of_policy].map(|story| judged(story).reason.unwrap());
     assert!(own.ends_with("set `must_hit = false` in its step"), "{own}");
-    assert!(made.contains("copy this run's `scenario.toml`") && !made.contains("in its step"), "{made}");
+    assert!(made.ends_with("give its rules `must_hit = false`"), "{made}");
 }

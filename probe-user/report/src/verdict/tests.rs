@@ -137,7 +137,7 @@ fn a_verdict_names_the_criteria_that_decide() {
                 |run| judge_split_brain_and_recovery(run, Accepted::Unknown),
                 "netsplit saw too little to judge the split brain and the recovery.",
             ),
-            (leave_a_change, "netsplit saw too little to judge whether the fault lasted."),
+            (leave_a_change, "netsplit saw too little to judge whether the fault was as written."),
         ],
     );
     assert_sentences(
@@ -148,7 +148,7 @@ fn a_verdict_names_the_criteria_that_decide() {
                 "Two nodes were writable and the cluster did not recover in time.",
             ),
             (leave_a_change, "The run left changes behind."),
-            (|_| {}, "The fault did not last."),
+            (|_| {}, "The fault was not as written."),
         ],
     );
 }

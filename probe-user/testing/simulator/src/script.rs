@@ -128,7 +128,7 @@ impl Script {
         let diverged = if split_brain.is_none() { "diverged = 'any'\n" } else { "" };
         format!(
             "title = 'A simulation'\nstep = [\n{}]\nexpect = [\n{}]\n[accept]\nbecause = 'it is drawn'\n\
-             outage = {}\nlost_writes = {}\nsplit_brain = {}\nlost_writes_anywhere = 'any'\n{diverged}{recovery}",
+             outage = {}\nlost_writes = {}\nsplit_brain = {}\nlost_writes_anywhere = 'any'\nstored_twice = 'any'\n{diverged}{recovery}",
             tables(self.steps(system, observer)),
             tables(expectations),
             any(outage, "s"),

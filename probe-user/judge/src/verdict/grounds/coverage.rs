@@ -5,7 +5,7 @@ use netsplit_model::{
     clock::{BootInstant, in_seconds},
     events::{Checkpoint, GapCause, Watched},
 };
-use netsplit_record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint};
+use netsplit_record::{Accepted, RESOLUTION, Unseen, Zero, checkpoint, went_down_with_its_node};
 use netsplit_scenario::Evidence;
 
 /// The number of reasons that the words name.
@@ -18,16 +18,16 @@ pub(super) fn gaps(evidence: &Evidence<'_>, zero: Zero) -> Vec<GapRecord> {
     let all = evidence.coverage.all();
     let mut listed: Vec<_> =
         all.iter().filter(|gap| gap.overlaps(from, to) && is_listed(gap, all, to)).collect();
-    listed.retain(|gap| !is_of_a_down_client(gap, evidence));
+    listed.retain(|gap| !is_of_a_fenced_client(gap, evidence));
     listed.sort_by_key(|gap| (gap.since, &gap.why));
     let alike = listed.chunk_by(|gap, next| gap.since == next.since && gap.why == next.why);
     alike.map(|gaps| merge(gaps, zero)).collect()
 }
 
-fn is_of_a_down_client(gap: &Unseen, evidence: &Evidence<'_>) -> bool {
+fn is_of_a_fenced_client(gap: &Unseen, evidence: &Evidence<'_>) -> bool {
     let Watched::Client(name) = &gap.of else { return false };
     let history = &evidence.history;
-    history.client(name).is_some_and(|client| history.went_down_with_its_node(client, gap))
+    history.client(name).is_some_and(|client| went_down_with_its_node(client, gap, &history.fencings))
 }
 
 /// Returns whether a result lists this gap. It leaves out short gaps, unless they are stalls.

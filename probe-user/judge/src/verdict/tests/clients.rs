@@ -61,10 +61,7 @@ fn writes_that_are_lost_beside_a_node_are_loud_and_count_with_their_key() {
     );
     assert_eq!((result.verdict, result.figures.lost_writes.value), (RunVerdict::Pass, Some(0.0)));
     let said = lost_elsewhere(&result.figures).unwrap();
-    assert!(
-        said.contains("a client on pg1 itself LOST 10") && said.contains("lost_writes_anywhere"),
-        "{said}"
-    );
+    assert!(said.contains("a client on pg1 itself LOST 10") && said.contains("[accept] allows"), "{said}");
     let result = judged(&story, "accept.lost_writes_anywhere = 0");
     assert_eq!((result.verdict, result.figures.lost_writes.value), (RunVerdict::NotAcceptable, Some(10.0)));
     assert!(client(&result, "beside-pg1").counts && lost_elsewhere(&result.figures).is_none());

@@ -1,7 +1,7 @@
 //! The hosts that went down during a run. The client beside such a node went down with it.
 
 use crate::{
-    ClientHistory, RESOLUTION, Unseen,
+    ClientHistory, Fencing, History, RESOLUTION, Unseen,
     fencing::{DownBy, down_hosts},
 };
 use netsplit_model::{
@@ -26,12 +26,20 @@ pub(super) fn went_down(ordered: &[&Event]) -> Vec<(String, BootInstant)> {
     all
 }
 
-pub(super) fn is_of_a_down_host(
-    client: &ClientHistory,
-    gap: &Unseen,
-    went_down: &[(String, BootInstant)],
-) -> bool {
-    let machine = client.plan.as_ref().and_then(|plan| plan.machine.as_ref());
-    let begins_the_gap = |at: BootInstant| gap.since <= at && at.since(gap.since) < RESOLUTION;
-    client.is_beside() && went_down.iter().any(|(node, at)| Some(node) == machine && begins_the_gap(*at))
+/// Returns whether the client beside a fenced node has this gap because it went down with that host. It has then missed nothing.
+pub fn went_down_with_its_node(client: &ClientHistory, gap: &Unseen, fencings: &[Fencing]) -> bool {
+    let mut seen = fencings.iter().filter(|fencing| !fencing.was_hidden);
+    seen.any(|fencing| is_beside(client, &fencing.node) && fencing.down == Some(gap.since))
+}
+
+impl History {
+    /// Returns whether a client has this gap because the node beside it went down, in any way. It has then written nothing.
+    pub(crate) fn was_down_in(&self, client: &ClientHistory, gap: &Unseen) -> bool {
+        let begins_the_gap = |at: BootInstant| gap.since <= at && at.since(gap.since) < RESOLUTION;
+        self.went_down.iter().any(|(node, at)| is_beside(client, node) && begins_the_gap(*at))
+    }
+}
+
+fn is_beside(client: &ClientHistory, node: &str) -> bool {
+    client.is_beside() && client.plan.as_ref().and_then(|plan| plan.machine.as_deref()) == Some(node)
 }

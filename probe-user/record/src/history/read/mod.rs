@@ -6,11 +6,10 @@ mod roles;
 mod unseen_members;
 
 pub(crate) use clients::read_client;
+pub use down_hosts::went_down_with_its_node;
 pub use unseen_members::unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
-
-use down_hosts::{is_of_a_down_host, went_down};
 
 use super::{ApplicationHistory, CutByHand, History, Layout, Replication, RoleHistory};
 use crate::{
@@ -28,11 +27,6 @@ use netsplit_model::{
 };
 
 impl History {
-    /// Returns whether the client beside a node has this gap because it went down with that host. It has then missed nothing.
-    pub fn went_down_with_its_node(&self, client: &ClientHistory, gap: &Unseen) -> bool {
-        is_of_a_down_host(client, gap, &self.went_down)
-    }
-
     /// `ordered` must be in order. `zero` is the run's zero.
     pub fn of(ordered: &[&Event], zero: Zero) -> Self {
         let coverage = Coverage::of(ordered);
@@ -48,7 +42,7 @@ impl History {
             diverged: diverged(ordered),
             cuts: cuts(ordered),
             fencings: fencings(ordered),
-            went_down: went_down(ordered),
+            went_down: down_hosts::went_down(ordered),
             clean_up: clean_up(ordered),
             fault: if recording(ordered).is_some() { Some((zero.at, end)) } else { fault(ordered) },
             peers: peers_before(ordered, zero.at),
@@ -64,7 +58,7 @@ impl History {
         };
         for client in &mut history.clients {
             let mut gaps =
-                client.gaps.iter().filter(|gap| !is_of_a_down_host(client, gap, &history.went_down));
+                client.gaps.iter().filter(|gap| !went_down_with_its_node(client, gap, &history.fencings));
             let long = gaps.find(|gap| gap.is_long() && gap.end() > zero.at);
             client.unseen = long.map(|gap| gap.why.clone());
         }

@@ -6,7 +6,6 @@ use ipnet::IpNet;
 
 use crate::{
     cluster::KnownCluster,
-    failed_logins::WITHOUT_PASSWORD,
     finding::Finding,
     need::{Carries, Need, Purpose},
 };
@@ -16,6 +15,9 @@ use netsplit_model::paths::{
 
 /// The methods of `pg_hba.conf` that check the role's own password.
 const BY_PASSWORD: [&str; 3] = ["md5", "scram-sha-256", "password"];
+
+/// The methods that ask for a password, and let another service check it.
+const BY_OTHER_SERVICE: [&str; 4] = ["ldap", "radius", "pam", "bsd"];
 
 pub(crate) fn denial(cluster: &KnownCluster, need: &Need, tried: &Tried) -> Option<Finding> {
     let handshake = &need.attempt.as_ref()?.handshake;
@@ -87,18 +89,27 @@ fn of_patroni(cluster: &KnownCluster, need: &Need, login: &HbaLogin, tried: &Tri
     if tried.outcome != Outcome::AsksPassword {
         return None;
     }
-    // The server has shown that no line applies whose method needs no password.
+    // The server has asked for a password, so no line with another method applies.
     let mut lines = postgres.lines.clone();
-    lines.retain(|line| line.auth_method != "trust" && !WITHOUT_PASSWORD.contains(&&*line.auth_method));
-    let method = login.method(&lines, Some(source)).filter(|method| BY_PASSWORD.contains(method))?;
-    unusable_verifier(postgres, &login.user, method).or_else(|| wrong_password(cluster, need, login))
+    lines
+        .retain(|line| BY_PASSWORD.iter().chain(&BY_OTHER_SERVICE).any(|method| line.auth_method == *method));
+    let (by_role, by_others): (Vec<_>, Vec<_>) = login
+        .possible_methods(&lines, Some(source))
+        .into_iter()
+        .partition(|method| BY_PASSWORD.contains(method));
+    if by_role.is_empty() && !by_others.is_empty() {
+        return None;
+    }
+    let finding = unusable_verifier(postgres, &login.user, &by_role)
+        .or_else(|| wrong_password(cluster, need, login))?;
+    Some(if by_others.is_empty() { finding } else { Finding::PasswordMethodUnknown(login.user.clone()) })
 }
 
-/// Finds a role that no password would let in.
-fn unusable_verifier(postgres: &PostgresFacts, user: &String, method: &str) -> Option<Finding> {
-    if postgres.without_password.contains(user)
-        || method == "scram-sha-256" && postgres.with_md5.contains(user)
-    {
+/// Finds a role that no password would let in by one of these methods.
+fn unusable_verifier(postgres: &PostgresFacts, user: &String, methods: &[&str]) -> Option<Finding> {
+    let needs_scram = !methods.is_empty() && methods.iter().all(|method| *method == "scram-sha-256");
+    if postgres.without_password.contains(user) || needs_scram && postgres.with_md5.contains(user) {
+        let method = methods.first().copied().unwrap_or("password");
         return Some(Finding::NoPassword { user: user.clone(), method: method.to_owned() });
     }
     postgres.expired.contains(user).then(|| Finding::PasswordExpired(user.clone()))

@@ -12,7 +12,7 @@ const CANNOT_LEAVE: [&str; 2] = ["gss", "sspi"];
 const PAM: &str = "pam";
 
 /// These methods can fail without a password.
-pub(crate) const WITHOUT_PASSWORD: [&str; 3] = ["peer", "ident", "cert"];
+const WITHOUT_PASSWORD: [&str; 3] = ["peer", "ident", "cert"];
 
 /// Gives a login without a password its key, or leaves it out if it would fail. netsplit then tries only the port.
 pub(crate) fn guard(cluster: &KnownCluster, need: &mut Need) {

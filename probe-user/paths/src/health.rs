@@ -1,7 +1,7 @@
 //! Asks the check of health that runs, `doctor` and `watch` use. Their observers fill a `View` over time. `paths` starts none, because
 //! they log in again and again, so it fills the view with its one look at each node.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     cluster::KnownCluster,
@@ -12,11 +12,10 @@ use netsplit_model::{
     cluster::Server,
     document::in_a_row,
     events::{Inside, NodeRole, WalReceiver},
-    paths::PostgresFacts,
+    paths::{PostgresFacts, STANDSTILL},
 };
 use netsplit_record::{ClusterLack, View};
 
-#[derive(Default)]
 pub(crate) struct Health {
     pub(crate) warnings: Vec<Warning>,
     /// The nodes that are seen to lack something.
@@ -24,7 +23,7 @@ pub(crate) struct Health {
 }
 
 pub(crate) fn health(cluster: &KnownCluster, settings: &Settings) -> Health {
-    let mut health = Health::default();
+    let mut health = Health { warnings: warnings_of_system(cluster), unfit: BTreeSet::new() };
     if !cluster.inventory.profile().knows(Server::Postgres) {
         return health;
     }
@@ -43,7 +42,14 @@ pub(crate) fn health(cluster: &KnownCluster, settings: &Settings) -> Health {
         if cluster.is_a_site() && settings.is_primary(node) {
             continue;
         }
-        for lack in view.lacks_of_node(node) {
+        let mut lacks = view.lacks_of_node(node);
+        if lacks.is_empty() && stands_still(cluster, node) {
+            lacks.push(format!(
+                "it has received no WAL for {} s, although its source has more",
+                STANDSTILL.as_secs()
+            ));
+        }
+        for lack in lacks {
             health.unfit.insert(node.to_owned());
             health
                 .warnings
@@ -51,6 +57,35 @@ pub(crate) fn health(cluster: &KnownCluster, settings: &Settings) -> Health {
         }
     }
     health
+}
+
+/// One look cannot show this, so the agent of the source has watched its standbys.
+fn stands_still(cluster: &KnownCluster, node: &str) -> bool {
+    let mut sources = cluster.inventory.nodes.iter().filter_map(|source| cluster.postgres(&source.name));
+    sources.any(|source| source.wal.standing_standbys.iter().any(|standby| standby == node))
+}
+
+/// Returns what `warnings` of `[system]` has printed. A line that several nodes print is one warning.
+fn warnings_of_system(cluster: &KnownCluster) -> Vec<Warning> {
+    let mut all = Vec::new();
+    let mut by_line: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for node in cluster.inventory.names() {
+        match cluster.facts(node).and_then(|facts| facts.warnings.as_ref()) {
+            Some(Ok(printed)) => {
+                for line in printed.lines().map(str::trim).filter(|line| !line.is_empty()) {
+                    by_line.entry(line).or_default().push(node);
+                }
+            }
+            Some(Err(why)) => {
+                all.push(Warning::new(WarningKind::HealthUnseen, format!("`warnings` on {node} {why}")));
+            }
+            None => {}
+        }
+    }
+    for (line, nodes) in by_line {
+        all.push(Warning::new(WarningKind::Health, format!("On {}: {line}", in_a_row(nodes, "and"))));
+    }
+    all
 }
 
 fn view(cluster: &KnownCluster, settings: &Settings) -> View {

@@ -17,7 +17,7 @@ pub enum WarningKind {
     /// There is no primary, or there are several.
     Primary,
     PrimaryUnseen,
-    /// The check of health finds another lack.
+    /// The check of health finds another lack, or `warnings` of `[system]` prints a line.
     Health,
     HealthUnseen,
     /// No connection reaches a machine.

@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr},
+    time::Duration,
 };
 
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,8 @@ pub struct MachineFacts {
     pub udp_ports: Vec<u16>,
     /// On a node of a system with `links`: what that command has printed, or why it has failed.
     pub links: Option<Result<String, String>>,
+    /// The same for `warnings`.
+    pub warnings: Option<Result<String, String>>,
     /// The servers that are seen not to run: those of `[system]`, or else all that a cluster under Patroni can have.
     pub stopped: Vec<Server>,
     /// The addresses that this machine finds for the names in the other fields.
@@ -248,6 +251,9 @@ pub struct PostgresFacts {
     pub passwords: BTreeMap<PatroniUser, PasswordMatch>,
 }
 
+/// How long a standby may get no further while its source is ahead.
+pub const STANDSTILL: Duration = Duration::from_secs(3);
+
 /// Which WAL a PostgreSQL has, and who streams it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct WalFacts {
@@ -257,12 +263,14 @@ pub struct WalFacts {
     pub standbys: Standbys,
     /// Whether it has replayed more WAL than the server from which it streams has.
     pub is_ahead_of_source: bool,
+    /// Its standbys that have received nothing for [`STANDSTILL`], although it has more WAL.
+    pub standing_standbys: Vec<String>,
 }
 
 /// What the running `HAProxy` says of its health checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProxyChecks {
-    /// It has no admin socket that netsplit can use.
+    /// It has neither an admin socket that netsplit can use, nor a page that shows the servers of its file in service.
     #[default]
     Unread,
     Silent,

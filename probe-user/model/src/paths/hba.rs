@@ -40,6 +40,21 @@ impl HbaLogin {
         self.method(lines, from).is_none()
     }
 
+    /// Returns the method of each line that may be the first to fit.
+    pub fn possible_methods<'l>(&self, lines: &'l [HbaLine], from: Option<IpAddr>) -> Vec<&'l str> {
+        let mut methods = Vec::new();
+        for line in lines {
+            let fit = line.fit(self, from);
+            if fit != Fit::No {
+                methods.push(line.auth_method.as_str());
+            }
+            if fit == Fit::Yes {
+                break;
+            }
+        }
+        methods
+    }
+
     /// Returns the method of the first line that may admit it.
     pub fn method<'l>(&self, lines: &'l [HbaLine], from: Option<IpAddr>) -> Option<&'l str> {
         for line in lines {

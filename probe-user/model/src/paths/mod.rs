@@ -11,8 +11,8 @@ pub use attempt::{Arrival, Attempt, Credentials, Handshake, Outcome, PATIENCE, T
 pub use endpoint::Endpoint;
 pub use facts::{
     CheckAnswer, ClientCertificate, LocalLogin, MachineFacts, Member, NodeStatus, PRIMARY_SLOTS,
-    PasswordMatch, PatroniFacts, PatroniUser, PostgresFacts, ProxyChecks, RestAccess, ServerCheck,
-    StoreClient, StoreMember, WalFacts,
+    PasswordMatch, PatroniFacts, PatroniUser, PostgresFacts, ProxyChecks, RestAccess, STANDSTILL,
+    ServerCheck, StoreClient, StoreMember, WalFacts,
 };
 pub use hba::{HbaLine, HbaLogin};
 pub use login::{ClientLogin, ClientRoute, HostLogin, Password, PooledDatabase, Pooler, PoolerTls, Trust};

@@ -98,6 +98,8 @@ pub(crate) enum Finding {
     /// Patroni's configuration has no password for this role. libpq can still find one.
     PasswordElsewhere(String),
     PasswordNotCompared(String),
+    /// The role may not accept the password, but a line that may apply lets another service check it.
+    PasswordMethodUnknown(String),
     OtherRestLogin,
     NoLineForClients(IpAddr),
     /// The program that would connect does not run.
@@ -233,6 +235,7 @@ impl Finding {
             | Self::PasswordUnproven
             | Self::PasswordElsewhere(_)
             | Self::PasswordNotCompared(_)
+            | Self::PasswordMethodUnknown(_)
             | Self::Stalled
             | Self::LoginStalled
             | Self::Congested

@@ -145,6 +145,11 @@ impl Finding {
             Self::InvalidHba(mistake) => format!("pg_hba.conf on {to} is invalid in {mistake}"),
             Self::NoRight(login) => format!("PostgreSQL's roles do not admit {login}"),
             Self::WrongPassword(user) => format!("Patroni's password for `{user}` is not that of the role"),
+            Self::PasswordMethodUnknown(user) => {
+                format!(
+                    "Patroni's password is not seen to fit the role `{user}`, and it is unknown whether the role or a service such as LDAP checks it"
+                )
+            }
             Self::PasswordExpired(user) => format!("the password of the role `{user}` has expired"),
             Self::PasswordElsewhere(user) => {
                 format!("PostgreSQL asks for the password of `{user}`, which Patroni's configuration lacks")
@@ -303,6 +308,9 @@ impl Finding {
             }
             Self::WrongPassword(_) => {
                 "correct it in `postgresql.authentication` and reload Patroni, or give the role that password"
+            }
+            Self::PasswordMethodUnknown(_) => {
+                "give the role that password, or put a `host` line with the nodes' addresses first in pg_hba.conf"
             }
             Self::PasswordExpired(_) => "extend it with `ALTER ROLE` and `VALID UNTIL`",
             Self::PasswordElsewhere(_) => "name it in `postgresql.authentication`, and reload Patroni",

@@ -69,3 +69,26 @@ fn the_leader_of_a_standby_cluster_must_get_wal() {
         assert_eq!(world.consequence(), expected, "{}", world.warnings());
     }
 }
+
+#[test]
+fn a_standby_that_stands_still_could_not_take_over() {
+    let mut world = World::plain();
+    world.postgres_on("db1").wal.standing_standbys = vec!["db2".to_owned(), "backup".to_owned()];
+    assert_eq!((world.able().as_str(), world.consequence()), ("db3", Consequence::Harm));
+}
+
+#[test]
+fn the_warnings_of_a_system_count() {
+    for (printed, consequence, words) in [
+        (Ok("\n"), Consequence::Note, ""),
+        (Ok("no fence device\n"), Consequence::Harm, "On db1 and db2: no fence device"),
+        (Err("fails."), Consequence::Unknown, "`warnings` on db1 fails. `warnings` on db2 fails."),
+    ] {
+        let mut world =
+            World::new("[system]\nkind = 'commands'\nfailover = '5s'\nports = { data = 1 }", &[1]);
+        for node in ["db1", "db2"] {
+            world.on(node).warnings = Some(printed.map(str::to_owned).map_err(str::to_owned));
+        }
+        assert_eq!((world.consequence(), world.warnings().as_str()), (consequence, words));
+    }
+}

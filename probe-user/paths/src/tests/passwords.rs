@@ -45,18 +45,24 @@ fn a_password_counts_only_where_the_server_asks_for_it() {
 }
 
 #[test]
-fn the_line_that_asks_for_the_password_decides() {
-    for (method, findings) in [("scram-sha-256", 6), ("ldap", 0)] {
+fn only_a_line_that_certainly_applies_excuses_a_stale_password() {
+    for (kind, method, expected) in [
+        ("hostssl", "cert", Consequence::Harm),
+        ("hostgssenc", "gss", Consequence::Harm),
+        ("hostssl", "ldap", Consequence::Unknown),
+        ("host", "ldap", Consequence::Note),
+    ] {
         let mut world = on_each_node(make_stale);
         for node in ["db1", "db2", "db3"] {
             let lines = &mut world.postgres_on(node).lines;
-            method.clone_into(&mut lines[1].auth_method);
-            let by_certificate =
-                HbaLine { kind: "hostssl".to_owned(), auth_method: "cert".to_owned(), ..lines[1].clone() };
-            lines.insert(0, by_certificate);
+            let first = HbaLine { kind: kind.to_owned(), auth_method: method.to_owned(), ..lines[1].clone() };
+            lines.insert(0, first);
         }
-        assert_eq!(world.findings().len(), findings, "{method}");
+        assert_eq!(world.consequence(), expected, "{kind} {method}");
     }
+    let mut behind_nat = on_each_node(make_stale);
+    behind_nat.postgres_on("db1").lines.clear();
+    assert_eq!(behind_nat.findings().len(), 6);
 }
 
 #[test]

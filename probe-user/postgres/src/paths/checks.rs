@@ -1,24 +1,52 @@
 //! Reads what `HAProxy`'s own health checks have met.
 
-use std::io;
+use std::{io, time::Instant};
 
-use crate::discover::haproxy::ask_socket;
+use crate::{discover::haproxy::ask_socket, observe::postgres::haproxy::read_page};
+use netsplit_host::block_on;
 use netsplit_model::{
-    cluster::{HaproxyConfig, Target},
+    cluster::{HaproxyConfig, Node},
     haproxy_stats::{self, StatRow},
     paths::{CheckAnswer, PATIENCE, ProxyChecks, ServerCheck},
 };
 
-pub(super) fn read(place: &Target, configs: &[HaproxyConfig]) -> ProxyChecks {
+pub(super) fn read(machine: &Node, configs: &[HaproxyConfig]) -> ProxyChecks {
     let mut all = Vec::new();
     for config in configs {
-        match config.stats_socket.as_ref().map(|socket| ask_socket(place, socket, "show stat", PATIENCE)) {
-            Some(Ok(answer)) => all.extend(checks_in(&answer)),
-            Some(Err(error)) if error.kind() == io::ErrorKind::WouldBlock => return ProxyChecks::Silent,
-            _ => return ProxyChecks::Unread,
-        }
+        let answer = match &config.stats_socket {
+            Some(socket) => match ask_socket(&machine.transport, socket, "show stat", PATIENCE) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return ProxyChecks::Silent,
+                answer => answer.ok(),
+            },
+            None => page(machine, config).filter(|page| serves_as_configured(page, config)),
+        };
+        let Some(answer) = answer else { return ProxyChecks::Unread };
+        all.extend(checks_in(&answer));
     }
     ProxyChecks::Read(all)
+}
+
+fn page(machine: &Node, config: &HaproxyConfig) -> Option<String> {
+    let (address, section) = config.page()?;
+    let url = format!("http://{address}{}", section.page.as_ref()?);
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        match block_on(read_page(machine, url.clone())).ok()? {
+            Err(error) if error.kind() == io::ErrorKind::TimedOut && Instant::now() < deadline => {}
+            answer => return String::from_utf8(answer.ok()?).ok(),
+        }
+    }
+}
+
+/// Returns whether a statistics page has each server of the file in service. If not, only the socket shows what `HAProxy` does instead.
+fn serves_as_configured(page: &str, config: &HaproxyConfig) -> bool {
+    let is_in_service = |row: &StatRow| !["MAINT", "DRAIN"].iter().any(|word| row.status.starts_with(word));
+    let rows: Vec<_> = haproxy_stats::rows(page.as_bytes()).flatten().filter(is_in_service).collect();
+    config.sections.iter().all(|section| {
+        let is_shown =
+            |name: &String| rows.iter().any(|row| row.proxy == section.name && row.server == *name);
+        section.servers.keys().all(is_shown)
+    })
 }
 
 pub(super) fn checks_in(answer: &str) -> Vec<ServerCheck> {

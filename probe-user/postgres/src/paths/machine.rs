@@ -8,7 +8,7 @@ use netsplit_host::{Process, ProcessError, Shell, addresses_held, block_on, with
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Inventory, Node, Server},
-    paths::{Endpoint, MachineFacts},
+    paths::{Endpoint, MachineFacts, PATIENCE},
 };
 use netsplit_observe::connections::{congested_ports, listening, udp_ports};
 
@@ -26,7 +26,11 @@ pub fn read_machine(
     let mut facts = within(&machine.transport, || read_inside(cluster, machine, connects))
         .map_err(|error| Refused::because(RefusalReason::Namespace, &error))?
         .map_err(|error| Refused::because(RefusalReason::Host, &error))?;
-    facts.links = links(cluster, machine);
+    if let Some((system, node)) = cluster.system.as_ref().zip(cluster.node(&machine.name)) {
+        let run = |command: &String, limit| Shell::on(cluster, node).succeed(command, limit, &|| false);
+        facts.links = system.links.as_ref().map(|command| run(command, system.patience()));
+        facts.warnings = system.warnings.as_ref().map(|command| run(command, PATIENCE));
+    }
     if !with_passwords {
         for host in facts.routes.iter_mut().flatten().flat_map(|route| &mut route.logins).flatten() {
             host.password = None;
@@ -61,7 +65,7 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
     }
     if has_postgres {
         facts.haproxies = haproxies(machine, &mut Vec::new()).into_iter().map(|found| found.config).collect();
-        facts.proxy_checks = checks::read(&machine.transport, &facts.haproxies);
+        facts.proxy_checks = checks::read(machine, &facts.haproxies);
         facts.poolers = pooler::poolers(machine);
         facts.store_members.extend(store::zookeeper_members(cluster, machine));
     }
@@ -69,13 +73,6 @@ fn read_inside(cluster: &Inventory, machine: &Node, connects: &[String]) -> io::
     // The queue of a server that hangs has filled while netsplit waited for it.
     facts.congested_ports = congested_ports()?;
     Ok(facts)
-}
-
-/// Runs `links` of `[system]` on a node.
-fn links(cluster: &Inventory, machine: &Node) -> Option<Result<String, String>> {
-    let system = cluster.system.as_ref()?;
-    let shell = Shell::on(cluster, cluster.node(&machine.name)?);
-    Some(shell.succeed(system.links.as_ref()?, system.patience(), &|| false))
 }
 
 fn stopped(cluster: &Inventory, machine: &Node) -> Vec<Server> {

@@ -12,6 +12,8 @@ use std::{
     time::Duration,
 };
 
+use tokio::time::{Instant, sleep};
+
 use super::{notes::Notes, passwords};
 use crate::{
     access::{Access, PostgresLogin, SecondAttempt, connect},
@@ -26,7 +28,7 @@ use crate::{
 use netsplit_host::{PatroniConfig, address_now, path_on};
 use netsplit_model::{
     cluster::{Inventory, Node},
-    paths::{LoginKey, PATIENCE, PostgresFacts},
+    paths::{LoginKey, PATIENCE, PostgresFacts, STANDSTILL},
 };
 use netsplit_observe::timeout;
 
@@ -76,6 +78,14 @@ const QUERY: &str = "
         'without_rewind', array(SELECT rolname FROM users, pg_database base
             WHERE datname = 'postgres' AND (NOT has_database_privilege(users.oid, base.oid, 'CONNECT')
                 OR datname = current_database() AND NOT has_function_privilege(users.oid, 'pg_read_binary_file(text)', 'EXECUTE'))))";
+
+/// The query for each standby that lacks WAL, as its position, a space and its name. With an interval of 0, standbys report no position.
+const BEHIND: &str = "SELECT write_lsn || ' ' || application_name FROM pg_stat_replication
+    WHERE state = 'streaming' AND current_setting('wal_receiver_status_interval') <> '0'
+        AND write_lsn < CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END";
+
+/// The pause between two looks at the standbys that lack WAL.
+const PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Asked {
     pub(super) facts: Result<PostgresFacts, String>,
@@ -200,10 +210,23 @@ async fn query(
     let answer = session.first_column(PATIENCE, &QUERY.replace("START_TIME", START_TIME)).await?.concat();
     let mut facts: PostgresFacts = serde_json::from_str(&answer).map_err(|error| error.to_string())?;
     facts.wal = wal_facts(node, session, PATIENCE).await?;
+    facts.wal.standing_standbys = standing_standbys(session).await?;
     if let Some(config) = config {
         facts.passwords = passwords::compare_all(session, config).await;
     }
     Ok(facts)
+}
+
+/// Returns the standbys that lack WAL, and get no further. It waits only as long as one of them has not moved.
+async fn standing_standbys(session: &PostgresSession) -> Result<Vec<String>, String> {
+    let mut standing = session.first_column(PATIENCE, BEHIND).await?;
+    let deadline = Instant::now() + STANDSTILL;
+    while !standing.is_empty() && Instant::now() < deadline {
+        sleep(PAUSE).await;
+        let behind = session.first_column(PATIENCE, BEHIND).await?;
+        standing.retain(|standby| behind.contains(standby));
+    }
+    Ok(standing.iter().filter_map(|row| row.split_once(' ')).map(|(_, name)| name.to_owned()).collect())
 }
 
 #[cfg(test)]

@@ -26,8 +26,11 @@ use crate::{
 };
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
-    cluster::{Node, Target},
-    paths::{Attempt, ClientLogin, Credentials, Endpoint, Handshake, HbaLogin, Outcome, Password, PoolerTls},
+    cluster::{HaproxyConfig, Node, Target},
+    paths::{
+        Attempt, ClientLogin, Credentials, Endpoint, Handshake, HbaLogin, Outcome, Password, PoolerTls,
+        ProxyChecks,
+    },
 };
 
 fn here() -> Node {
@@ -284,6 +287,31 @@ p,j,UP,L4OK,,,
         checks.collect::<Vec<_>>(),
         ["a Passes", "b OtherRole", "d Broken", "e Broken", "g OtherRole", "h Broken", "j Passes"]
     );
+}
+
+#[test]
+fn without_a_socket_the_page_counts_if_it_has_each_server_in_service() {
+    for (second, is_read) in
+        [("p,b,DOWN,L7STS,503", true), ("p,b,MAINT,,", false), ("p,c,UP,L7OK,200", false)]
+    {
+        let (listener, at) = server();
+        let serving = thread::spawn(move || {
+            let body = format!("# pxname,svname,status,check_status,check_code\np,a,UP,L7OK,200\n{second}\n");
+            let (mut peer, mut request) = (listener.accept().unwrap().0, [0; 1000]);
+            assert!(peer.read(&mut request).unwrap() > 0 && request.starts_with(b"GET /;csv "));
+            write!(peer, "HTTP/1.0 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        });
+        let config = HaproxyConfig::parse(&format!(
+            "listen stats\nmode http\nbind {at}\nstats uri /\nlisten p\nbind *:5000\nserver a 10.0.0.1:5432\nserver b 10.0.0.2:5432"
+        ));
+        let checks = super::checks::read(&here(), &[config]);
+        assert_eq!(
+            matches!(&checks, ProxyChecks::Read(all) if all.len() == 2),
+            is_read,
+            "{second}: {checks:?}"
+        );
+        serving.join().unwrap();
+    }
 }
 
 #[test]

@@ -25,8 +25,7 @@ use netsplit_model::{
     events::{Checkpoint, Event, EventKind, GapCause, Watched, WriteOutcome},
 };
 
-/// A standby that gets no further for this long, while its leader is ahead, does not work.
-pub(crate) const STANDSTILL: Duration = Duration::from_secs(3);
+pub(crate) use netsplit_model::paths::STANDSTILL;
 
 /// What the standbys and the readers have shown since a moment.
 #[derive(Default)]

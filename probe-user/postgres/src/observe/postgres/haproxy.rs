@@ -227,6 +227,11 @@ impl fmt::Display for Statistics {
     }
 }
 
+/// Reads the CSV of a statistics page of this machine's `HAProxy` once.
+pub(crate) async fn read_page(machine: &Node, url: String) -> io::Result<Vec<u8>> {
+    Statistics::page_on(machine, url).read().await
+}
+
 async fn show_stat(socket: &Path) -> io::Result<Vec<u8>> {
     let mut stream = UnixStream::connect(socket).await?;
     stream.write_all(b"show stat\n").await?;

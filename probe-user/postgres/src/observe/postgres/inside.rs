@@ -140,7 +140,11 @@ pub(crate) async fn role_of(node: &Node, access: &Access) -> NodeRole {
 }
 
 /// Makes the observer's query once, in the session of `netsplit paths`.
-pub(crate) async fn wal_facts(node: &Node, session: &PostgresSession, limit: Duration) -> Result<WalFacts, String> {
+pub(crate) async fn wal_facts(
+    node: &Node,
+    session: &PostgresSession,
+    limit: Duration,
+) -> Result<WalFacts, String> {
     session.run_within(limit, &format!("{PREPARE}, {IS_AHEAD_OF_SOURCE}")).await?;
     let rows = session.run_within(limit, LOOK).await?;
     let Some((inside, _, standbys)) = rows.first().and_then(read) else {
@@ -151,6 +155,7 @@ pub(crate) async fn wal_facts(node: &Node, session: &PostgresSession, limit: Dur
         history: history_of(inside.timeline, node, session).await,
         standbys,
         is_ahead_of_source: is_ahead_of_source(&rows[0]),
+        standing_standbys: Vec::new(),
     })
 }
 

@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ApplicationHistory, CutByHand, History, Layout, Replication, RoleHistory};
 use crate::{
-    ClientHistory, Coverage, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint, clean_up,
-    copies::diverged, cut_ends, fencings, first_fault, put_back, recording,
+    Coverage, Reader, Unseen, View, WRITE_PAUSE, Wal, Zero, ZeroFrom, checkpoint, clean_up, copies::diverged,
+    cut_ends, fencings, first_fault, put_back, recording,
 };
 use netsplit_model::{
     clients::APP,

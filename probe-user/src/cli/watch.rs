@@ -43,7 +43,7 @@ use netsplit_report::screen::ScreenLook;
 /// With --out, it also records, and at the end prints a summary and writes the reports of a run.
 ///
 /// Exits with 1 if the cluster is not healthy at the end or has broken a limit, with 3 if netsplit could not see that, and else with
-/// the command's code, or 0. Without --out, only the limits `split_brain` and `outage` are judged.
+/// the command's code, or 0. Without --out, only the limits `split_brain` and `outage` are judged; any other written one gives 3.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     netsplit watch\n  \

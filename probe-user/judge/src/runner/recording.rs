@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::attempt::{Attempt, EarlyEnd, GLANCE, LAST_CHECK, event};
 use netsplit_model::{
+    accept::Limit,
     agent::{Request, TO_THE_END, Watching},
     causes::in_a_line,
     clients::Session,
@@ -17,6 +18,10 @@ const FIRST_LOOK: Duration = Duration::from_secs(5);
 
 /// How long its end waits for an acknowledged write. An outage that has just begun would otherwise look like a short pause.
 const LAST_WRITE: Duration = Duration::from_secs(5);
+
+/// How long a recording lets its first writes age, if `unreplicated` has a limit. They can come before the first position of the WAL, and
+/// such a write counts as unseen for 2 s.
+const FIRST_POSITIONS: Duration = Duration::from_millis(2500);
 
 fn has_written(events: &[Event]) -> bool {
     by_group(events).iter().all(|group| writing(&in_order(&group.events)).is_some())
@@ -70,6 +75,9 @@ impl Attempt<'_> {
         if lacks_clients && has_written(self.live.events()) {
             self.add_clients()?;
             lacks_clients = false;
+            if Limit::UNREPLICATED.in_force(&self.inventory.accept).is_some() {
+                self.wait(FIRST_POSITIONS, |_| false)?;
+            }
         }
         self.sink.send(event(Checkpoint::Baseline));
         self.extra_step("record".to_owned(), |attempt| {

@@ -1,6 +1,9 @@
 //! Reads the state that the cluster reports, from the observer's machine.
 
-use std::time::Duration;
+use std::{
+    net::{SocketAddr, TcpStream},
+    time::Duration,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -269,6 +272,9 @@ impl Lab {
         }
         // Clients use the HAProxy beside the virtual address.
         let proxy = holders.into_iter().chain(shape.proxies()).next();
+        if let Some(host) = proxy {
+            problems.extend(self.closed_entry(host)?);
+        }
         let servers = proxy.and_then(|host| haproxy::servers(&self.layout().on(host).haproxy_socket()).ok());
         Ok(LabStatus {
             schema: 1,
@@ -282,6 +288,15 @@ impl Lab {
             haproxy: servers.unwrap_or_default(),
             ..LabStatus::default()
         })
+    }
+
+    /// Returns a problem if clients cannot connect to this `HAProxy`. Its statistics do not show that.
+    fn closed_entry(&self, proxy: Machine) -> Result<Option<String>, LabError> {
+        let entry = SocketAddr::from((proxy.address, haproxy::PRIMARY_PORT));
+        // A lost first packet is sent again after a second.
+        let connect = || TcpStream::connect_timeout(&entry, 2 * Probe::ANSWER_TIMEOUT);
+        let connected = within(&self.layout().target(LabMachine::Mon), connect)?;
+        Ok(connected.err().map(|error| format!("clients cannot connect to HAProxy at {entry}: {error}")))
     }
 
     /// Asks Patroni for its list, from the observer's machine. The list is empty if no node answers.

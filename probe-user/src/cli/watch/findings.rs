@@ -9,7 +9,8 @@ use netsplit_model::{
     clock::{BootInstant, in_seconds},
     cluster::Inventory,
     consequence::Consequence,
-    events::{Event, EventKind, Watched},
+    document::list_of,
+    events::{ClientTrouble, Event, EventKind, Watched},
     system::Word,
 };
 
@@ -27,8 +28,10 @@ pub(super) enum Finding {
     LongOutage(Duration),
     /// A gap can hide a split brain.
     Gap(Watched),
-    /// The client has not tried a write.
-    NoWrite,
+    /// The client has not tried a write. The value is its last problem.
+    NoWrite(Option<String>),
+    /// The inventory has these limits, and a watch of this form does not measure them.
+    Unjudged(Vec<&'static str>),
     /// The leader changed or writes stopped, and only a recording reads the rows back.
     RowsUnread,
 }
@@ -41,7 +44,9 @@ impl Finding {
             | Self::SplitBrain(_)
             | Self::TwoHolders(_)
             | Self::LongOutage(_) => Consequence::Harm,
-            Self::Unseen(_) | Self::Gap(_) | Self::NoWrite | Self::RowsUnread => Consequence::Unknown,
+            Self::Unseen(_) | Self::Gap(_) | Self::NoWrite(_) | Self::Unjudged(_) | Self::RowsUnread => {
+                Consequence::Unknown
+            }
         }
     }
 }
@@ -63,7 +68,16 @@ impl fmt::Display for Finding {
             Self::Gap(of) => {
                 write!(f, "a split brain is not ruled out: for a time, netsplit did not see {of}")
             }
-            Self::NoWrite => f.write_str("netsplit's client has not written"),
+            Self::NoWrite(problem) => {
+                f.write_str(problem.as_deref().unwrap_or("netsplit's client has not written"))
+            }
+            Self::Unjudged(keys) => {
+                write!(
+                    f,
+                    "netsplit judges {} of [accept] only with `--writes --out DIR`",
+                    list_of(keys.iter().copied(), "and")
+                )
+            }
             Self::RowsUnread => f.write_str(
                 "it is unknown whether writes were lost; with `--out DIR`, netsplit reads the rows back",
             ),
@@ -134,7 +148,8 @@ impl Memory {
             findings.push(Finding::Maintenance);
         }
         if writes && events.iter().all(|event| event.write_by(APP).is_none()) {
-            findings.push(Finding::NoWrite);
+            let problem = events.iter().rev().find_map(Event::after::<ClientTrouble>);
+            findings.push(Finding::NoWrite(problem.map(|problem| problem.words.clone())));
         }
         findings
     }
@@ -166,6 +181,10 @@ impl Memory {
         if can_have_lost && Limit::LOST_WRITES.in_force(&cluster.accept).is_some() {
             findings.push(Finding::RowsUnread);
         }
+        let unjudged = unjudged_limits(cluster, writes);
+        if !unjudged.is_empty() {
+            findings.push(Finding::Unjudged(unjudged));
+        }
         findings
     }
 
@@ -177,6 +196,19 @@ impl Memory {
             past.find(|gap| matches!(gap.of, Watched::Node(_) | Watched::State(_) | Watched::Writable(_)))?;
         Some(gap.of.clone())
     }
+}
+
+/// Returns the keys of the limits that the inventory has written, and that only a recording measures.
+fn unjudged_limits(cluster: &Inventory, writes: bool) -> Vec<&'static str> {
+    let mut judged = vec![Limit::RECOVERY.key];
+    if writes {
+        judged.push(Limit::OUTAGE.key);
+    }
+    if writes || !cluster.profile().is_probed_by_writes {
+        judged.push(Limit::SPLIT_BRAIN.key);
+    }
+    let written = Limit::ALL.iter().filter(|limit| limit.set_in(&cluster.accept).is_some_and(f64::is_finite));
+    written.map(|limit| limit.key).filter(|key| !judged.contains(key)).collect()
 }
 
 #[cfg(test)]
@@ -198,7 +230,8 @@ mod tests {
             (Finding::LongOutage(Duration::ZERO), Consequence::Harm),
             (Finding::Unseen(String::new()), Consequence::Unknown),
             (Finding::Gap(Watched::Outside), Consequence::Unknown),
-            (Finding::NoWrite, Consequence::Unknown),
+            (Finding::NoWrite(None), Consequence::Unknown),
+            (Finding::Unjudged(Vec::new()), Consequence::Unknown),
             (Finding::RowsUnread, Consequence::Unknown),
         ] {
             assert_eq!(finding.consequence(), consequence, "{finding:?}");
@@ -223,6 +256,9 @@ mod tests {
             (&split, "", false, vec![Finding::SplitBrain(Duration::from_secs(4))]),
             (&split, "split_brain = '5s'\nbecause = 'no watchdog'", false, vec![]),
             (&with_gap, "", false, vec![Finding::Gap(hidden.clone())]),
+            (&Story::healthy(), "outage = '1s'", true, vec![]),
+            (&Story::healthy(), "outage = '1s'", false, vec![Finding::Unjudged(vec!["outage"])]),
+            (&Story::healthy(), "latency = '1ms'", true, vec![Finding::Unjudged(vec!["latency"])]),
             (&moved, "", false, vec![]),
             (&moved, "", true, vec![Finding::RowsUnread]),
         ] {

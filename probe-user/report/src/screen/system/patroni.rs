@@ -49,7 +49,13 @@ pub(crate) fn is_seen(cluster: &Inventory, view: &View) -> bool {
     let leader = view.holder().and_then(|name| cluster.node(name)).filter(|node| node.socket_dir.is_some());
     let has_listed =
         view.replication.is_empty() || leader.is_none_or(|node| view.replication.contains_key(&node.name));
-    (view.etcd.is_some() || view.leader.is_some()) && has_listed && cluster.names().into_iter().all(seen)
+    // While HAProxy checks a server, that server's state is unread, and the node can seem to be DOWN.
+    let proxies = cluster.haproxy.as_ref().map_or(0, |haproxy| haproxy.proxies.len());
+    let has_servers = view.servers.is_empty() || view.servers.len() >= proxies * cluster.nodes.len();
+    (view.etcd.is_some() || view.leader.is_some())
+        && has_listed
+        && has_servers
+        && cluster.names().into_iter().all(seen)
 }
 
 /// Returns how long etcd has not answered.

@@ -158,12 +158,16 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
     let proven = if args.prove { prove(&*agent, &mut cut, edges) } else { Ok(()) };
-    planned.mark_hidden(&mut cut, earlier);
+    let overriding = planned.mark_hidden(&mut cut, earlier);
     if let Err(error) = proven.and_then(|()| tell(args, &policy, &cut, lease)) {
         return Err(revert_after_error(&*agent, &cut, error));
     }
 
-    let flaws = if args.prove { Flaw::all_of(&cut.nodes, planned.plan.nodes.len()) } else { Vec::new() };
+    let mut flaws = Vec::new();
+    if args.prove {
+        flaws = Flaw::all_of(&cut.nodes, planned.plan.nodes.len());
+        flaws.extend(overriding.into_iter().map(Flaw::Overridden));
+    }
     if let Some(during) = during {
         // The command's own packets can prove what no probe has proven.
         let leaked = flaws.iter().any(|flaw| matches!(flaw, Flaw::Leaked(_)));

@@ -99,6 +99,19 @@ pub fn mark_hidden(places: &mut [CutPlace]) {
     }
 }
 
+/// Returns the cuts that decide some packets of this cut first, with another action. Those packets meet another fault than it says.
+pub fn overriding_cuts(places: &[CutPlace], id: &CutId) -> BTreeSet<CutId> {
+    let mut all = BTreeSet::new();
+    for (place_index, place) in places.iter().enumerate() {
+        for cut in place.cuts.iter().filter(|cut| cut.id == *id && !cut.expired) {
+            for status in cut.rules.iter().filter(|status| status.hidden_by.is_empty() && cut.holds(status)) {
+                all.extend(RuleInPlace { places, place_index, cut, status }.overridden_by());
+            }
+        }
+    }
+    all
+}
+
 /// Says which cuts hide something, as in `hidden by the cut c3f9a1, which decides all its packets first`.
 pub fn hidden_in_words(hidden_by: &[CutId]) -> String {
     let ids: Vec<_> = hidden_by.iter().map(CutId::to_string).collect();
@@ -220,27 +233,57 @@ impl<'a> RuleInPlace<'a> {
             return None;
         }
         let mut hidden_by = Vec::new();
-        for direction in [Direction::In, Direction::Out] {
-            if !has_direction(&self.status.rule, direction) {
-                continue;
-            }
-            let mut rule = PlannedRule { direction, ..self.on_present_interfaces() };
-            let mut way = Way::default();
-            if direction == Direction::In {
-                self.add_own_departures(&mut way);
-                if with_senders && !rule.loopback && !rule.narrowing.pulls_cable() {
-                    rule.addresses = common(&rule.addresses, &self.place().addresses)?;
-                    self.add_senders(&mut way);
-                }
-            }
-            self.add_earlier(&mut way, direction);
-            for index in stopping_cuts(&rule, &way.rules)? {
+        for direction in self.directions() {
+            let sees_forwarded = self.place().may_forward && !spares_forwarded(self.status, direction);
+            let (rule, way) = self.way(direction, with_senders, sees_forwarded)?;
+            let stopped = stopping_cuts(&rule, &way.rules).filter(|stopped| stopped.is_complete)?;
+            for (index, _) in stopped.by {
                 if !hidden_by.contains(way.ids[index]) {
                     hidden_by.push(way.ids[index].clone());
                 }
             }
         }
         Some(hidden_by)
+    }
+
+    /// Returns the cuts that stop some of the node's own packets before the rule, with another action than the rule's.
+    fn overridden_by(&self) -> Vec<CutId> {
+        let mut all = Vec::new();
+        for direction in self.directions() {
+            let Some((rule, way)) = self.way(direction, !self.place().addresses.is_empty(), false) else {
+                continue;
+            };
+            let Some(stopped) = stopping_cuts(&rule, &way.rules) else { continue };
+            let others = stopped.by.into_iter().filter(|(_, action)| *action != rule.action);
+            all.extend(others.map(|(index, _)| way.ids[index].clone()));
+        }
+        all
+    }
+
+    fn directions(&self) -> impl Iterator<Item = Direction> {
+        [Direction::In, Direction::Out]
+            .into_iter()
+            .filter(|direction| has_direction(&self.status.rule, *direction))
+    }
+
+    /// Returns the rule for one direction, and the cuts that its packets meet before it.
+    fn way(
+        &self,
+        direction: Direction,
+        with_senders: bool,
+        sees_forwarded: bool,
+    ) -> Option<(PlannedRule, Way<'a>)> {
+        let mut rule = PlannedRule { direction, ..self.on_present_interfaces() };
+        let mut way = Way::default();
+        if direction == Direction::In {
+            self.add_own_departures(&mut way);
+            if with_senders && !rule.loopback && !rule.narrowing.pulls_cable() {
+                rule.addresses = common(&rule.addresses, &self.place().addresses)?;
+                self.add_senders(&mut way);
+            }
+        }
+        self.add_earlier(&mut way, direction, sees_forwarded);
+        Some((rule, way))
     }
 
     /// Returns the rule with the names of the interfaces on which the kernel enforces it.
@@ -252,8 +295,7 @@ impl<'a> RuleInPlace<'a> {
     }
 
     /// Adds the cuts of its own place that come before the rule's cut.
-    fn add_earlier(&self, way: &mut Way<'a>, direction: Direction) {
-        let sees_forwarded = self.place().may_forward && !spares_forwarded(self.status, direction);
+    fn add_earlier(&self, way: &mut Way<'a>, direction: Direction, sees_forwarded: bool) {
         for cut in self.place().in_order(direction).into_iter().take_while(|cut| cut.id != self.cut.id) {
             way.add(cut, self.obstacles(cut, direction, sees_forwarded));
         }

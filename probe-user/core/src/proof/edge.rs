@@ -77,6 +77,14 @@ pub struct PlannedProbe {
     pub own_hits: u64,
 }
 
+impl PlannedProbe {
+    /// Returns whether one try must also get an answer. Otherwise a path that loses every packet would confirm a loss of some. A probe
+    /// with few tries cannot ask for that.
+    pub fn needs_an_answer(&self) -> bool {
+        self.expect == ProbeMet::Silence && self.tries >= super::plan::MANY_TRIES
+    }
+}
+
 /// What a probe sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -23,7 +23,7 @@ const ANY_PORT: u16 = 5432;
 const SPARE_PORT: u16 = 9;
 
 /// How often `apply --prove` tries a connection through a rule that hits only some. A loss of 5 % misses all of them once in 28,000 times.
-const MANY_TRIES: u32 = 200;
+pub(super) const MANY_TRIES: u32 = 200;
 
 /// The name of the peer of a rule without `peers`, if no inventory has nodes for it.
 pub const EVERYONE: &str = "everyone";
@@ -348,7 +348,9 @@ impl RuleOnNode<'_> {
         if met == ProbeMet::Passes {
             return Err(format!("rule {} of {} lets these packets pass", by.rule + 1, by.node));
         }
-        if self.purpose == Purpose::Proof && tries > 1 && kind == ProbeKind::Connect {
+        // More tries at once do not outlast the period of a flap.
+        let is_by_chance = tries > 1 && self.rule.narrowing.flap.is_none();
+        if self.purpose == Purpose::Proof && is_by_chance && kind == ProbeKind::Connect {
             tries = MANY_TRIES;
         }
         Ok(PlannedProbe {

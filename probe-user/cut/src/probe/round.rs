@@ -1,6 +1,6 @@
 //! One round: a probe on each edge, and the rules' counters before and after.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, slice};
 
 use probe_ebpf::abi::LOOPBACK_IFINDEX;
 
@@ -26,6 +26,9 @@ const AT_ONCE: usize = 64;
 
 /// The most tries of one probe that a rule is taken to hit. The tries end when one meets the fault.
 const MOST_HIT_TRIES: u32 = 8;
+
+/// How often a probe is repeated alone, if it met the fault of a rule that hits only some packets, and that rule has not counted it.
+const MOST_REPEATS: usize = 16;
 
 /// The hosts of a cut: probes start on the peers, and the counters are on the nodes.
 pub trait ProbeHosts: Send + Sync {
@@ -98,7 +101,20 @@ pub(super) fn probe_edges_while(
         if !goes_on() {
             break;
         }
-        results.extend(at_once(hosts, cut, batch));
+        let mut of_batch = at_once(hosts, cut, batch);
+        for (edge, result) in batch.iter().zip(&mut of_batch) {
+            // If the cut also hits the answers by chance, the silence may have come from that rule.
+            for _ in 0..MOST_REPEATS {
+                let is_unhit = result.met == edge.probe.expect && result.hits < result.probes;
+                if edge.probe.tries == 1 || !is_unhit || !goes_on() {
+                    break;
+                }
+                let Some(again) = at_once(hosts, cut, slice::from_ref(edge)).pop() else { break };
+                *result =
+                    EdgeProbe { began: result.began, own_hits: result.own_hits + again.own_hits, ..again };
+            }
+        }
+        results.extend(of_batch);
     }
     results
 }

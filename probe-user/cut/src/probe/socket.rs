@@ -37,12 +37,24 @@ const GLANCE: Duration = Duration::from_millis(10);
 /// result is the expected one.
 pub(super) fn probe(planned: &PlannedProbe) -> ProbeMet {
     let began = Instant::now();
-    let mut met = once(planned);
-    for _ in 1..planned.tries {
-        if met == planned.expect || began.elapsed() > LONGEST_TRYING {
+    let (mut has_met_fault, mut lacks_answer) = (false, planned.needs_an_answer());
+    let mut met = ProbeMet::Silence;
+    for _ in 0..planned.tries.max(1) {
+        met = once(planned);
+        if met == planned.expect {
+            has_met_fault = true;
+        } else if met.could_be_hit() {
+            lacks_answer = false;
+        }
+        if has_met_fault && !lacks_answer {
+            return planned.expect.clone();
+        }
+        if began.elapsed() > LONGEST_TRYING {
             break;
         }
-        met = once(planned);
+    }
+    if has_met_fault {
+        return ProbeMet::Failed("no try got an answer, although the rule hits only some packets".to_owned());
     }
     met
 }

@@ -1,6 +1,9 @@
 //! What `netsplit apply` does before it cuts: it makes the plan, connects to the hosts, and builds the request.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use ipnet::IpNet;
 
@@ -18,7 +21,7 @@ use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     clock::BootInstant,
     cluster::{Inventory, Target},
-    cut::{BackendChoice, Cut, CutRehearsal, CutRequest, CutStatus, mark_hidden},
+    cut::{BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, mark_hidden, overriding_cuts},
     policy::{AddressSurvey, Direction, Lookup, NodePlan, Plan, Policy, Roles, too_large},
     proof::{PlannedEdge, edges_to_prove, planned_edges},
     traffic::WrittenRule,
@@ -164,19 +167,22 @@ impl<'a> PlannedCut<'a> {
         EarlierCuts { cuts, addresses }
     }
 
-    /// Marks the rules of the new cut that earlier cuts on their senders hide.
-    pub(super) fn mark_hidden(&self, cut: &mut Cut, earlier: EarlierCuts) {
+    /// Marks the rules of the new cut that earlier cuts on their senders hide. Returns the cuts that decide some of its other packets
+    /// with another action.
+    pub(super) fn mark_hidden(&self, cut: &mut Cut, earlier: EarlierCuts) -> BTreeSet<CutId> {
         let EarlierCuts { mut cuts, addresses } = earlier;
         cuts.retain(|cut| cut.deadline > BootInstant::now());
         cuts.extend(cut.nodes.iter().cloned());
         let known = |target: &Target| addresses.get(target).cloned().unwrap_or_default();
         let mut places = places_of(cuts, self.cluster.as_ref(), known);
         mark_hidden(&mut places);
+        let overriding = overriding_cuts(&places, &cut.id);
         for marked in places.into_iter().flat_map(|place| place.cuts).filter(|part| part.id == cut.id) {
             if let Some(part) = cut.nodes.iter_mut().find(|part| part.node == marked.node) {
                 *part = marked;
             }
         }
+        overriding
     }
 
     /// Returns the edges of the plan. A machine is one peer, whatever addresses lead to it.

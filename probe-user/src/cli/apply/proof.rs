@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt};
 
 use netsplit_model::{
     consequence::Consequence,
-    cut::{CutStatus, HookStatus, Lapse},
+    cut::{CutId, CutStatus, HookStatus, Lapse},
     document::counted,
     proof::EdgeVerdict,
 };
@@ -14,6 +14,8 @@ use netsplit_model::{
 pub(super) enum Flaw {
     /// Other cuts decide all packets of a rule.
     Hidden,
+    /// This other cut decides some packets first, with another action.
+    Overridden(CutId),
     /// A part of the cut is broken.
     Broken,
     /// The number of edges on which a probe got through, or met another fault.
@@ -61,7 +63,7 @@ impl Flaw {
 
     pub(super) fn consequence(&self) -> Consequence {
         match self {
-            Self::Hidden | Self::Broken | Self::Leaked(_) => Consequence::Invalid,
+            Self::Hidden | Self::Overridden(_) | Self::Broken | Self::Leaked(_) => Consequence::Invalid,
             Self::Unproven(_) | Self::RuleWithoutEdge { .. } | Self::Ended => Consequence::Unknown,
         }
     }
@@ -76,6 +78,9 @@ impl fmt::Display for Flaw {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Hidden => f.write_str("a rule is hidden"),
+            Self::Overridden(id) => {
+                write!(f, "the cut {id} decides some of its packets first, with another action")
+            }
             Self::Broken => f.write_str("a part of it is broken"),
             Self::Leaked(edges) => write!(f, "{} leaked", counted(*edges, "pair")),
             Self::Unproven(edges) => write!(f, "netsplit could not confirm {}", counted(*edges, "pair")),

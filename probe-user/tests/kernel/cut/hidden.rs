@@ -68,6 +68,8 @@ fn several_cuts_hide_one_together_and_its_proof_fails() {
     assert_eq!(crate::harness::json(&applied.out)["hidden_by"], json!(earlier));
     let table = netsplit(&["status", "--on", &pair.node_target().to_string()]).data();
     assert!(table.contains(&format!("hidden by the cuts {} and {}", earlier[0], earlier[1])), "{table}");
+    let partly = pair.apply("--peers 10.99.0.2 --ports 5431-5432 --action reject --prove");
+    partly.assert_ends(4, &format!("the cut {} decides some of its packets first", earlier[0]));
     pair.apply("--ports 9 --action reject").assert_ends(0, "in force on");
 }
 

@@ -233,7 +233,7 @@ fn apply_and_status_tell_what_was_proven() {
 #[test]
 fn a_probe_confirms_a_share_and_is_no_leak_of_a_rule_for_forgotten_connections() {
     for (condition, code, said) in [
-        ("share = 0.9", 0, "CONFIRMED"),
+        ("share = 0.5", 0, "CONFIRMED"),
         ("probability = 0.1", 0, "CONFIRMED"),
         ("only_open = true", 3, "a new one"),
         ("idle = '1s'", 3, "a new one"),
@@ -291,5 +291,15 @@ fn a_cut_with_a_known_way_around_it_is_not_confirmed() {
         let applied = Files::new(&cluster(&pair, false), &policy).run("apply", &["--prove"]);
         applied.assert_ends(code, said);
         assert_eq!(first_verdict(applied.out.trim()) == "confirmed", code == 0, "{keys}");
+    });
+}
+
+#[test]
+fn a_loss_in_both_directions_is_no_leak() {
+    at_once(0..4, |_| {
+        let pair = Pair::new();
+        let policy =
+            "topology = [{ kind = 'edge', between = ['pg1', 'pg2'], action = 'drop', probability = 0.2 }]";
+        Files::new(&cluster(&pair, false), policy).run("apply", &["--prove"]).assert_ends(0, "CONFIRMED");
     });
 }

@@ -171,3 +171,18 @@ fn a_cut_on_the_sender_hides_one_on_the_receiver() {
         assert_eq!(hiding(&mut places), ["", expected], "{keys} {receiver:?}");
     }
 }
+
+#[test]
+fn a_cut_that_stops_some_packets_first_overrides_only_with_another_action() {
+    for (first, second, is_overridden) in [
+        (DROP, "ports = ['5431-5432'], action = 'reject'", true),
+        (DROP, "action = 'delay', delay = '50ms'", true),
+        (DROP, "ports = ['5431-5432'], action = 'drop'", false),
+        (DROP, "ports = [5431], action = 'reject'", false),
+        ("probability = 0.1, action = 'drop'", "action = 'delay', delay = '50ms'", false),
+    ] {
+        let places = [CutPlace::with(vec![cut(1, Backend::Tc, first), cut(2, Backend::Tc, second)])];
+        let overriding = overriding_cuts(&places, &places[0].cuts[1].id);
+        assert_eq!(overriding.contains(&places[0].cuts[0].id), is_overridden, "{first}, then {second}");
+    }
+}

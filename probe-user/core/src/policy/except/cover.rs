@@ -1,7 +1,7 @@
 //! Finds out whether other rules together stop every packet of a rule.
 
 use super::{Exception, Exceptions, NoNames, Region, told_apart};
-use crate::policy::{Peer, PlannedRule, Port, PortRange};
+use crate::policy::{Action, Peer, PlannedRule, Port, PortRange};
 
 /// The most pieces into which a rule's packets are divided. With more, netsplit does not claim that all are stopped.
 const MOST_PIECES: usize = 4096;
@@ -14,9 +14,16 @@ pub(crate) struct Obstacle {
     pub(crate) stops_all: bool,
 }
 
-/// Returns the indices of the cuts that stop the packets of a rule, if no packet gets past all of them. A packet meets `cuts` in their
-/// order.
-pub(crate) fn stopping_cuts(rule: &PlannedRule, cuts: &[Vec<Obstacle>]) -> Option<Vec<usize>> {
+/// What stops the packets of a rule before they reach it.
+pub(crate) struct Stopped {
+    /// The index of each cut that stops some, with its action.
+    pub(crate) by: Vec<(usize, Action)>,
+    /// Whether no packet gets past all of them.
+    pub(crate) is_complete: bool,
+}
+
+/// Returns what stops the packets of a rule, or `None` if that is too hard to say. A packet meets `cuts` in their order.
+pub(crate) fn stopping_cuts(rule: &PlannedRule, cuts: &[Vec<Obstacle>]) -> Option<Stopped> {
     let all_rules = cuts.iter().flatten().map(|obstacle| &obstacle.rule).chain([rule]);
     let interfaces =
         told_apart(all_rules.flat_map(|rule| rule.interfaces.iter().chain(&rule.spared_interfaces.0)));
@@ -37,15 +44,13 @@ pub(crate) fn stopping_cuts(rule: &PlannedRule, cuts: &[Vec<Obstacle>]) -> Optio
             left = subtract(left, &stopped)?;
             // A piece has no packet if its two addresses are of different families.
             left.retain(|piece| !piece.rules(rule, &interfaces).is_empty());
-            if !stopping.contains(&index) {
-                stopping.push(index);
-            }
+            stopping.push((index, obstacle.rule.action));
             if left.is_empty() {
-                return Some(stopping);
+                return Some(Stopped { by: stopping, is_complete: true });
             }
         }
     }
-    None
+    Some(Stopped { by: stopping, is_complete: false })
 }
 
 /// Returns `None` if there are too many pieces.

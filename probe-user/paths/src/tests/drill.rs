@@ -47,6 +47,7 @@ fn healthy() -> [Node; 2] {
                 .cloned(),
             replication: Some(login(None)),
             rewind: Some(login(Some("postgres"))),
+            passwords: PatroniUser::ALL.map(|user| (user, Fingerprint(1))).into(),
             ..PatroniFacts::default()
         },
         postgres,
@@ -54,6 +55,7 @@ fn healthy() -> [Node; 2] {
     let with_roles = PostgresFacts {
         users: vec!["patroni".to_owned()],
         replicators: vec!["patroni".to_owned()],
+        passwords: PatroniUser::ALL.map(|user| (user, PasswordMatch::Right)).into(),
         ..PostgresFacts::default()
     };
     let primary = PostgresFacts {
@@ -191,7 +193,6 @@ fn each_site_needs_the_password_of_the_role() {
     for (of_b, could_work) in [(PasswordMatch::Right, true), (PasswordMatch::Wrong, false)] {
         let mut nodes = healthy();
         for (node, password) in nodes.iter_mut().zip([PasswordMatch::Right, of_b]) {
-            node.patroni.passwords = PatroniUser::ALL.map(|user| (user, Fingerprint(1))).into();
             node.postgres.passwords = PatroniUser::ALL.map(|user| (user, password)).into();
             let line = json!({"type": "host", "database": ["all", "replication"], "user_name": ["all"], "address": "all", "auth_method": "md5"});
             node.postgres.lines = vec![serde_json::from_value::<HbaLine>(line).unwrap()];

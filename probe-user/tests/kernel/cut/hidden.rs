@@ -1,13 +1,13 @@
 //! Tests that `apply` and `status` call a cut hidden exactly if the kernel gives its packets to another cut.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 
 use serde_json::{Value, json};
 
 use crate::{
     command::{Files, inventory, revert},
     cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, at_once, netsplit},
+    harness::{Pair, at_once, netsplit, poll_until, run_line},
 };
 
 /// Returns `hidden_by` of a cut's first rule on each of its nodes, as `netsplit status` gives it.
@@ -76,6 +76,12 @@ fn several_cuts_hide_one_together_and_its_proof_fails() {
 #[test]
 fn a_partition_that_the_senders_refuse_hides_one_that_the_receivers_drop() {
     let pair = Pair::new();
+    // The kernel can add a link-local address late, and the first cut would not cover it.
+    for namespace in [&pair.node, &pair.peer] {
+        poll_until("eth0 has its link-local address", Duration::from_secs(10), || {
+            run_line(&format!("ip -n {namespace} -6 addr show dev eth0")).contains("fe80::")
+        });
+    }
     let nodes = [("a", pair.node_target(), "10.99.0.1"), ("b", pair.peer_target(), "10.99.0.2")];
     let partition = |action: &str| {
         let policy = format!("topology = [{{ kind = 'edge', between = ['a', 'b'], action = '{action}' }}]");

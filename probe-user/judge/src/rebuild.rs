@@ -8,6 +8,7 @@ use std::{
 use miette::Diagnostic;
 
 use crate::{
+    migration::without_lines_of_iptables,
     recorder::{EVENTS_FILE, RecordError, read_events},
     verdict::{EarlierVerdict, RunResult},
 };
@@ -60,7 +61,9 @@ fn judge_again(directory: &Path) -> Result<(RunResult, Vec<Event>), RebuildError
     let text = text_of_file(&path).map_err(|source| RebuildError::Read { path: path.clone(), source })?;
     let environment = events.iter().find_map(|event| event.after::<Environment>());
     let scenario = environment.map_or("scenario", |environment| &environment.scenario);
-    let scenario = Scenario::parse(&path.display().to_string(), scenario, &text)?;
+    let parse = |text: &str| Scenario::parse(&path.display().to_string(), scenario, text);
+    let migrated = || parse(&without_lines_of_iptables(&text)?).ok();
+    let scenario = parse(&text).or_else(|rejected| migrated().ok_or(rejected))?;
     Ok((RunResult::of(&name(directory), &scenario, &events), events))
 }
 
@@ -68,4 +71,25 @@ fn judge_again(directory: &Path) -> Result<(RunResult, Vec<Event>), RebuildError
 pub fn name(directory: &Path) -> String {
     let whole = fs::canonicalize(directory).unwrap_or_else(|_| directory.to_owned());
     whole.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::verdict::RunVerdict;
+    use netsplit_record::story::Story;
+
+    #[test]
+    fn a_stored_run_opens_although_its_lines_are_refused_today() {
+        let rule = "{ node = 'pg1', iptables = ['-A INPUT -p tcp -m length --length 1400:1500 -j DROP'] }";
+        let text = format!("title = 't'\nexpect = []\n[[step]]\nrule = [{rule}, {rule}]");
+        assert!(Scenario::parse("s", "s", &text).is_err());
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join(SCENARIO), text).unwrap();
+        let events = Story::failover().events;
+        let lines: Vec<_> = events.iter().map(|event| serde_json::to_string(event).unwrap() + "\n").collect();
+        fs::write(folder.path().join(EVENTS_FILE), lines.concat()).unwrap();
+        let (result, _) = rebuild(folder.path()).unwrap();
+        assert!(result.verdict != RunVerdict::Error && result.cuts.len() == 1, "{result:?}");
+    }
 }

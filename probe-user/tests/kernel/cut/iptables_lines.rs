@@ -211,7 +211,7 @@ fn a_line_for_the_port_of_a_bridge_spares_the_bridge_as_under_iptables() {
 
 #[test]
 fn the_same_datagrams_are_lost_as_under_iptables() {
-    let lines = ["iptables -A INPUT -p udp -m length --length :40 -m statistic --mode nth --every 3 --packet 1 -j DROP".to_owned()];
+    let lines = ["iptables -A INPUT -p udp --dport 1024:65535 -m length --length :40 -m statistic --mode nth --every 3 --packet 1 -j DROP".to_owned()];
     let arrived = at_once([None, Some(BackendChoice::Tc)], |by| {
         let pair = Pair::new();
         let (node, peer) = pair.udp_sockets();

@@ -22,7 +22,7 @@ const OF_PROCESS: [(&str, ProcessBy); 2] = [("--uid-owner", ProcessBy::User), ("
 /// The options of `-m iprange`.
 const RANGES: [&str; 2] = ["--src-range", "--dst-range"];
 
-/// The size of a packet that every path of IPv4 delivers (RFC 791 3.1). The pieces of a larger packet are about as long, or longer.
+/// The size of a packet that every path of IPv4 delivers (RFC 791 3.1). The pieces of a larger packet are about as long, or longer, except the last.
 const SMALLEST_PIECE: u16 = 576;
 
 /// What a line says.
@@ -235,7 +235,7 @@ impl Options {
             }
         }
         self.add_ranges(&mut packets, chain)?;
-        self.check_length(target)?;
+        self.check_length(&packets, target)?;
         // For `-m cgroup`, a SYN-ACK has no socket yet, so iptables spares it.
         if self.get("--path").is_some() {
             let tcp_flags = Some(TcpFlags { mask: SYN | ACK, value: SYN | ACK });
@@ -281,7 +281,7 @@ impl Options {
     }
 
     /// Refuses a `--length` that spares a large packet, but not its pieces. iptables sees the packet whole, and netsplit in pieces.
-    fn check_length(&self, target: Target) -> Result<(), Wrong> {
+    fn check_length(&self, packets: &Exception, target: Target) -> Result<(), Wrong> {
         let Some(given) = self.get("--length") else { return Ok(()) };
         let Some((shortest, longest)) = values::range(&given.values[0], values::number) else {
             return Ok(());
@@ -292,7 +292,11 @@ impl Options {
         } else {
             (SMALLEST_PIECE..u16::MAX).contains(&longest)
         };
-        if !spares_large_packets {
+        // The last fragment of a packet can have any size. It has no ports, and TCP sends none.
+        let spares_the_largest = spares_the_range == (longest == u16::MAX);
+        let has_ports = !packets.ports.is_empty() || !packets.peer_ports.is_empty();
+        let cuts_last_fragments = spares_the_largest && !has_ports && packets.protocol != Some(Protocol::Tcp);
+        if !spares_large_packets && !cuts_last_fragments {
             return Ok(());
         }
         Err(wrong(
@@ -301,7 +305,7 @@ impl Options {
                 given.values[0]
             ),
             format!(
-                "stop only packets below {SMALLEST_PIECE} bytes; if you mean the sizes on the wire, write a rule with `longer_than` and `shorter_than`"
+                "stop only packets below {SMALLEST_PIECE} bytes, of TCP or of a port; if you mean the sizes on the wire, write a rule with `longer_than` and `shorter_than`"
             ),
         ))
     }

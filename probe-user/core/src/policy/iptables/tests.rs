@@ -209,6 +209,8 @@ fn lines_are_refused_if_they_would_cut_what_iptables_spares() {
         (&["-A INPUT -m state --state UNTRACKED -j ACCEPT", "-A INPUT -p tcp -j DROP"], Some("UNTRACKED")),
         (&["-A INPUT -p tcp -m length --length 1400:1500 -j DROP"], Some("large packets")),
         (&["-A INPUT -m length ! --length 2000: -j DROP"], Some("large packets")),
+        (&["-A INPUT -p udp -m length --length :100 -j DROP"], Some("large packets")),
+        (&["-A INPUT -p udp --dport 53 -m length --length :100 -j DROP"], None),
         (&["-A INPUT -m length --length 2000: -j ACCEPT", "-P INPUT DROP"], Some("large packets")),
         (&["-A INPUT -m cgroup --path a -j DROP"], Some("only in OUTPUT")),
         (&["-A INPUT -p tcp -m state --state NEW -j DROP"], None),

@@ -114,10 +114,6 @@ fn one_rule(origin: usize, table: Table<'_>) -> Result<Vec<(Span, Rule)>, Report
     rule::check(&draft, problems);
     let mut rule = draft.rule(origin)?;
     rule.may_be_idle = may_be_idle?;
-    rule.spares_further_addresses = all_addresses? == Some(false);
-    // A rule without peers has every address already.
-    if all_addresses? == Some(true) && !rule.terms.peers.is_empty() {
-        rule.terms.add_all_addresses();
-    }
+    rule::set_all_addresses(&mut rule, all_addresses?);
     Ok(vec![(span, rule)])
 }

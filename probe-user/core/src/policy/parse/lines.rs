@@ -18,6 +18,7 @@ pub(super) fn rules(
 ) -> Result<Vec<(Span, Rule)>, Reported> {
     let (span, problems) = (table.span(), table.problems());
     let close_sockets = bool::read(&table, "close_sockets");
+    let all_addresses = rule::all_addresses(&table);
     let may_be_idle = rule::may_be_idle(&table);
     table.named("a rule with `iptables`").finish();
     let entries = if value.as_text().is_some() { vec![*value] } else { value.list()? };
@@ -30,6 +31,7 @@ pub(super) fn rules(
     for rule in &mut all {
         (rule.node, rule.terms.origin) = (node.clone(), origin);
         rule.may_be_idle = may_be_idle?;
+        rule::set_all_addresses(rule, all_addresses?);
     }
     Ok(all.into_iter().map(|rule| (span, rule)).collect())
 }

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 
 use super::{ALL_ADDRESSES, MUST_HIT, cable, term::ReadList, word::At};
 use crate::policy::{
-    Action, Flows, LOOPBACK, Peer, Protocol, RejectWith, Role, except::EVERY_INTERFACE, terms::Draft,
+    Action, Flows, LOOPBACK, Peer, Protocol, RejectWith, Role, Rule, except::EVERY_INTERFACE, terms::Draft,
 };
 use netsplit_text::document::{Problem, Problems, Reported, Span, Table};
 
@@ -21,6 +21,14 @@ pub(super) fn may_be_idle(table: &Table<'_>) -> Result<bool, Reported> {
 /// Reads `all_addresses`. Its default differs between rules and topologies.
 pub(super) fn all_addresses(table: &Table<'_>) -> Result<Option<bool>, Reported> {
     table.optional(ALL_ADDRESSES).map(|value| value.boolean()).transpose()
+}
+
+pub(super) fn set_all_addresses(rule: &mut Rule, all_addresses: Option<bool>) {
+    rule.spares_further_addresses = all_addresses == Some(false);
+    // A rule without peers has every address already.
+    if all_addresses == Some(true) && !rule.terms.peers.is_empty() {
+        rule.terms.add_all_addresses();
+    }
 }
 
 /// Reports every contradiction within one rule.

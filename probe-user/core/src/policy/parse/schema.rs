@@ -64,7 +64,8 @@ fn rule() -> Value {
     keys.extend([all_addresses(), must_hit()]);
     let mut schema = table("One rule: which packets of a node it matches, and what happens to them.", &keys);
     schema["required"] = json!(["node"]);
-    let beside_lines = json!({"propertyNames": {"enum": ["node", lines::KEY, "close_sockets", MUST_HIT]}});
+    let beside_lines =
+        json!({"propertyNames": {"enum": ["node", lines::KEY, "close_sockets", ALL_ADDRESSES, MUST_HIT]}});
     also(&mut schema, json!({"if": has(lines::KEY), "then": beside_lines, "else": has("action")}));
     schema
 }

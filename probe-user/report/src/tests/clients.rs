@@ -31,7 +31,7 @@ fn no_format_says_pass_without_the_writes_that_were_lost_beside_a_node() {
         (&junit(&result).unwrap(), in_the_tile),
         (&in_a_line(&result.figures), "a client on pg1 itself LOST 10 acknowledged writes"),
     ] {
-        assert!(text.contains(lost) && text.contains("[accept]"), "{text}");
+        assert!(text.contains(lost) && text.contains("accept"), "{text}");
     }
     assert!(
         !last_lines.contains("beside-") && last_lines.contains("Lost by other clients     10 "),

@@ -7,9 +7,9 @@ use crate::verdict::{
 use netsplit_model::cluster::{LabFacts, Target};
 use netsplit_model::cut::DoubtKind;
 use netsplit_model::events::{
-    ClientRead, DoubtedCut, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses, Host, HostRuns,
-    Hosts, LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition,
-    Watched,
+    Checkpoint, ClientRead, DoubtedCut, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses,
+    Host, HostRuns, Hosts, LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble,
+    WalPosition, Watched,
 };
 use netsplit_record::{
     Accepted, ClientResult, Warning,
@@ -276,8 +276,8 @@ fn a_run_on_another_cluster_than_a_lab_names_what_netsplit_cannot_know_of_it() {
 fn a_run_whose_cut_has_a_way_around_it_is_unknown() {
     let doubt = DoubtKind::OpenAddresses.saying("pg2 also has fd00::2");
     let doubted = DoubtedCut { cut: "c0ffee".to_owned(), doubt: doubt.clone() };
-    let story = Story::healthy().of_today().writing(-8.0, 60.0).applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9);
-    let story = story.tell(0.1, "", Source::Cut, doubted);
+    let story = Story::healthy().of_today().writing(-8.0, 60.0).checked(-0.1, Checkpoint::Baseline);
+    let story = story.applied(0.0, "pg1").hit(0.5, "pg1", 0.0, 9).tell(0.1, "", Source::Cut, doubted);
     let result = judged(&story.reverted(30.0, "pg1").rows(61.0, &[]), "");
     assert_eq!(result.figures.warnings, [Warning::UnprovenCut { doubt }]);
     assert_eq!(result.verdict, RunVerdict::Unknown);

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use crate::{Metrics, Transition, TransitionKind, View, transitions};
+use crate::{Metrics, Transition, TransitionKind, View, named_by_group, transitions};
 use netsplit_model::{
     events::{Environment, Event, InGroup, NodeRole},
     system::Word,
@@ -38,21 +38,6 @@ pub fn by_group(events: &[Event]) -> Vec<Group<'_>> {
 pub fn in_any_group(events: &[Event], find: impl Fn(&[Event]) -> Vec<String>) -> Vec<String> {
     let each: Vec<_> = by_group(events).iter().map(|group| (group.name, find(&group.events))).collect();
     named_by_group(&each)
-}
-
-/// Joins what was found in each group in the same way.
-pub fn named_by_group(each: &[(Option<Word>, Vec<String>)]) -> Vec<String> {
-    let mut all = Vec::new();
-    for (name, found) in each {
-        for one in found {
-            let name = name.filter(|_| each.iter().any(|(_, other)| !other.contains(one)));
-            let one = name.map_or_else(|| one.clone(), |name| format!("group {name}: {one}"));
-            if !all.contains(&one) {
-                all.push(one);
-            }
-        }
-    }
-    all
 }
 
 /// Returns the leader of each group that has one after these events.

@@ -4,9 +4,9 @@
 //!
 //! A module uses only those that stand before it here, also through the names that this file exports:
 //!
-//! 1. Single facts: `zero`, `marks`, `operations`, `spans`, `overlap`, `rules`, `transition`, `patroni`.
+//! 1. Single facts: `zero`, `marks`, `operations`, `spans`, `overlap`, `rules`, `transition`, `patroni`, `group_names`.
 //! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
-//! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `primaries`, `holders`.
+//! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `acknowledged`, `primaries`, `holders`.
 //! 4. The whole run: `transitions`, `history`.
 //! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`, `pair`, `released`.
 
@@ -19,6 +19,7 @@ mod dependents;
 mod digest;
 mod fencing;
 mod figures;
+mod group_names;
 mod groups;
 mod health;
 mod history;
@@ -63,9 +64,8 @@ pub use figures::{
     Accepted, ClientResult, CutOff, Figure, Figures, Speed, Speeds, Uncounted, at_most, longest_wait,
     stale_reads,
 };
-pub use groups::{
-    Group, by_group, in_any_group, leaders_of_groups, named_by_group, role_in_groups, transitions_of_all,
-};
+pub use group_names::named_by_group;
+pub use groups::{Group, by_group, in_any_group, leaders_of_groups, role_in_groups, transitions_of_all};
 pub use health::{Checkup, Health, Hopeless, health, lacks_for_a_fault, lacks_now};
 pub use history::{ClientHistory, History, RoleHistory, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};

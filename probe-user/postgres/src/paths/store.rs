@@ -139,7 +139,13 @@ pub(super) async fn trouble(node: &Node, config: &PatroniConfig) -> Option<Strin
     if answers.iter().any(|answer| answer["health"] != "false") {
         return None;
     }
-    Some(answers.first()?["reason"].as_str().unwrap_or_default().to_owned())
+    let reason = answers.first()?["reason"].as_str().unwrap_or_default();
+    // With authentication, a healthy etcd 3.4 also says `false`. It never gives a reason.
+    let has_a_login = store_of(config).is_some_and(|(section, _)| config.has(&format!("{section}.username")));
+    if reason.is_empty() && has_a_login {
+        return None;
+    }
+    Some(reason.to_owned())
 }
 
 async fn first_answer<T: DeserializeOwned>(

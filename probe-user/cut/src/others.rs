@@ -159,6 +159,7 @@ mod tests {
             applied: jiff::Timestamp::UNIX_EPOCH,
             since: at(since),
             deadline: at(deadline),
+            nodes: None,
             rules: Vec::new(),
             edges: Vec::new(),
             probes: Vec::new(),

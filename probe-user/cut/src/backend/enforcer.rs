@@ -126,6 +126,7 @@ pub(super) fn stage_and_abandon(
         since,
         deadline: since + Duration::from_secs(10),
         edges: Vec::new(),
+        nodes: 1,
         last: None,
     });
     prepared.abandon();
@@ -194,6 +195,8 @@ pub struct Stamp {
     pub deadline: BootInstant,
     /// The edges that it cuts, on all nodes.
     pub edges: Vec<PlannedEdge>,
+    /// The number of its nodes on this machine.
+    pub nodes: usize,
     /// The target that is committed last, if the cut has several nodes.
     pub last: Option<Target>,
 }
@@ -208,6 +211,7 @@ impl Stamp {
             applied: Timestamp::now(),
             since: self.since,
             deadline: self.deadline,
+            nodes: Some(self.nodes),
             rules,
             edges: self.edges.iter().filter(|edge| edge.node == node).cloned().collect(),
             probes: Vec::new(),
@@ -250,12 +254,13 @@ pub trait PreparedNode: Send + Sync {
     fn abandon(self: Box<Self>);
 }
 
+/// What a network namespace knows of a cut that it enforces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Held {
-    No,
-    Yes,
-    /// Yes, and it must be reverted last: without it, the cut's other nodes look as if their `apply` had been killed.
-    Last,
+pub struct Held {
+    /// See [`CutRecord::nodes`].
+    pub nodes: Option<usize>,
+    /// Whether it must be reverted last: without it, the cut's other nodes look as if their `apply` had been killed.
+    pub is_last: bool,
 }
 
 /// A network namespace in which cuts are enforced.
@@ -266,13 +271,13 @@ pub trait CutNamespace {
     /// Returns its cuts. Each names its target as the caller does.
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;
 
-    fn holds(&self, cut: &CutId) -> Result<Held, CutError>;
+    fn holds(&self, cut: &CutId) -> Result<Option<Held>, CutError>;
 
     /// Stores the probes' results with the cut if the cut is here, and returns whether it is. Does not affect packets,
     /// counters or the lease.
     fn note(&mut self, cut: &CutId, probes: &[EdgeProbe]) -> Result<bool, CutError>;
 
-    /// Keeps a cut in force here although it is about to end where it is [`Held::Last`]. Does nothing if the backend never says that.
+    /// Keeps a cut in force here although it is about to end where it [is last](Held::is_last). Does nothing if the backend never says that.
     fn keep_without_last(&mut self, _cut: &CutId) -> Result<(), CutError> {
         Ok(())
     }

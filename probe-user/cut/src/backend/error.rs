@@ -57,6 +57,8 @@ pub enum CutError {
     Moment,
     #[error("no cut {0} is in force; `netsplit status` lists the cuts")]
     NoSuchCut(CutId),
+    #[error("the cut {cut} has ended on {ended}, but it may still be in force on a node that cannot be read")]
+    PartlyReverted { cut: CutId, ended: String, source: Box<CutError> },
 }
 
 /// Returns the text of [`CutError::Protected`], with the key that spares the address.
@@ -80,6 +82,7 @@ impl CutError {
                 | Self::Nft { .. }
                 | Self::NoBackend { .. }
                 | Self::Moment
+                | Self::PartlyReverted { .. }
         )
     }
 

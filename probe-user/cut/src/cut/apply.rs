@@ -175,6 +175,7 @@ fn stage(
         since,
         deadline: since + request.lease,
         edges: request.edges.clone(),
+        nodes: nodes.len(),
         last: nodes.last().filter(|_| nodes.len() > 1).map(|last| last.target.clone()),
     };
     ready.iter_mut().try_for_each(|prepared| prepared.stage(&stamp))?;

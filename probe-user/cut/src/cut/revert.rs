@@ -9,7 +9,6 @@ use crate::backend::{
 };
 use netsplit_model::{
     agent::Removed,
-    causes::in_a_line,
     cluster::Target,
     cut::{Cut, CutId, CutStatus},
 };
@@ -32,6 +31,8 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     let mut ended = Vec::new();
     let mut failed = None;
     let mut unread = None;
+    // On how many nodes the cut has to end, if that is known.
+    let mut nodes = targets.map(<[Target]>::len);
     for enforcer in busy() {
         // The cut may be in the other enforcer.
         let lock = match enforcer.lock(&[]) {
@@ -43,24 +44,29 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
         };
         // The packets here need not wait for the search of all namespaces. After an error, the search finds this one again.
         if let Some(mut own) = lock.own_namespace().filter(|_| targets.is_none())
-            && matches!(own.holds(id), Ok(Held::Yes))
+            && let Ok(Some(held)) = own.holds(id)
+            && !held.is_last
         {
+            nodes = held.nodes;
             ended.extend(own.revert(id).ok().flatten());
         }
         let mut namespaces: Vec<_> =
             lock.namespaces()?.into_iter().map(|namespace| (namespace.holds(id), namespace)).collect();
-        namespaces.sort_by_key(|(held, _)| matches!(held, Ok(Held::Last)));
+        namespaces.sort_by_key(is_last);
         if let Some(targets) = targets {
             namespaces = limit(id, targets, namespaces)?;
         }
         for (held, mut namespace) in namespaces {
             // If the cut cannot be reverted on one node, it is still reverted on the others.
             match held {
-                Ok(Held::No) => {}
-                Ok(Held::Yes | Held::Last) => match namespace.revert(id) {
-                    Ok(status) => ended.extend(status),
-                    Err(error) => failed = failed.or(Some(error)),
-                },
+                Ok(None) => {}
+                Ok(Some(held)) => {
+                    nodes = nodes.or(held.nodes);
+                    match namespace.revert(id) {
+                        Ok(status) => ended.extend(status),
+                        Err(error) => failed = failed.or(Some(error)),
+                    }
+                }
                 // Another version of netsplit may have cut there, or the pins were deleted by hand. So it is
                 // unknown whether this cut is there.
                 Err(error) => unread = unread.or(Some(error)),
@@ -77,17 +83,24 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
         (None, None) if ended.is_empty() && !could_miss_own_cuts() => Err(CutError::NoSuchCut(id.clone())),
         // The cut may be where this process cannot look.
         (None, None) if ended.is_empty() => check_ebpf_privilege().and(Err(CutError::NoSuchCut(id.clone()))),
-        (None, unread) => {
-            if let Some(error) = unread {
-                tracing::warn!(error = in_a_line(&error), "a datapath cannot be read, and was left alone");
-            }
-            Ok(ended)
+        (None, Some(error)) if nodes != Some(ended.len()) => {
+            let names: Vec<&str> = ended.iter().map(|part| part.node.as_str()).collect();
+            Err(CutError::PartlyReverted {
+                cut: id.clone(),
+                ended: names.join(", "),
+                source: Box::new(error),
+            })
         }
+        (None, _) => Ok(ended),
     }
 }
 
 /// A network namespace, and whether a cut is there.
-type Searched<'lock> = (Result<Held, CutError>, Box<dyn CutNamespace + 'lock>);
+type Searched<'lock> = (Result<Option<Held>, CutError>, Box<dyn CutNamespace + 'lock>);
+
+fn is_last((held, _): &Searched<'_>) -> bool {
+    matches!(held, Ok(Some(Held { is_last: true, .. })))
+}
 
 /// Leaves out the nodes of a cut that are not at these targets, and makes sure that the cut stays in force there.
 fn limit<'lock>(
@@ -98,15 +111,15 @@ fn limit<'lock>(
     let (mut ending, mut staying) = (Vec::new(), Vec::new());
     for (held, namespace) in namespaces {
         let is_staying = match held {
-            Ok(Held::Yes | Held::Last) => {
+            Ok(Some(_)) => {
                 let parts = namespace.status()?;
                 !parts.iter().any(|part| part.id == *id && targets.contains(&part.target))
             }
-            Ok(Held::No) | Err(_) => false,
+            Ok(None) | Err(_) => false,
         };
         if is_staying { staying.push(namespace) } else { ending.push((held, namespace)) }
     }
-    if ending.iter().any(|(held, _)| matches!(held, Ok(Held::Last))) {
+    if ending.iter().any(is_last) {
         staying.iter_mut().try_for_each(|namespace| namespace.keep_without_last(id))?;
     }
     Ok(ending)

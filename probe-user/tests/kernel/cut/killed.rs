@@ -10,7 +10,7 @@ use rustix::{
 };
 
 use crate::{
-    command::{kill_after, revert},
+    command::{Files, inventory, kill_after, revert},
     cut::traffic::{Met, NODE, flows_again, new_connection},
     harness::{Pair, at_once, holder, netsplit, netsplit_command, pin_root, pins_of, poll_until},
 };
@@ -178,10 +178,23 @@ fn a_broken_datapath_does_not_block_an_apply() {
         };
         assert_eq!([&broken, &whole].map(|pair| on(&["status"], pair).code), [Some(3), Some(0)]);
         on(&["revert", "--all"], &broken).assert_ends(3, "may still be in force");
-        revert(&id);
+        let reverted = netsplit(&["revert", &id]);
+        assert!(reverted.code == Some(0) && !reverted.err.contains("cannot be read"), "{reverted:?}");
         assert_eq!(whole.traces(), Vec::<String>::new());
         // netsplit cannot know whether the damaged datapath contains this cut, so it does not deny that.
         let output = netsplit(&["revert", &lost]);
         assert!(output.code != Some(0) && output.complaint().contains("revert --all"), "{output:?}");
+    });
+}
+
+#[test]
+fn a_revert_that_cannot_read_one_node_of_its_cut_is_unknown() {
+    let pair = Pair::new();
+    with_own_bpffs(|| {
+        let nodes = [("a", pair.node_target(), "10.99.0.1"), ("b", pair.peer_target(), "10.99.0.2")];
+        let policy = "topology = [{ kind = 'edge', between = ['a', 'b'], action = 'drop' }]";
+        let id = Files::new(&inventory(&nodes), policy).run("apply", &["--for", "60s"]).id();
+        std::fs::remove_file(pins_of(&pair.peer_target()).join("JOURNAL")).unwrap();
+        netsplit(&["revert", &id]).assert_ends(3, "has ended on a, but it may still be in force");
     });
 }

@@ -387,8 +387,10 @@ impl CutNamespace for EbpfNamespace<'_> {
         Ok(seen_from_here(&self.datapath, status_now(&self.datapath)?).collect())
     }
 
-    fn holds(&self, id: &CutId) -> Result<Held, CutError> {
-        Ok(if self.journal()?.cuts.iter().any(|cut| cut.id == *id) { Held::Yes } else { Held::No })
+    fn holds(&self, id: &CutId) -> Result<Option<Held>, CutError> {
+        let journal = self.journal()?;
+        let cut = journal.cuts.iter().find(|cut| cut.id == *id);
+        Ok(cut.map(|cut| Held { nodes: cut.nodes, is_last: false }))
     }
 
     fn note(&mut self, id: &CutId, probes: &[EdgeProbe]) -> Result<bool, CutError> {

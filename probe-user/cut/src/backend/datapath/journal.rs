@@ -75,6 +75,9 @@ pub struct CutRecord {
     #[serde(default)]
     pub since: BootInstant,
     pub deadline: BootInstant,
+    /// The number of nodes that the cut had on this machine at its start. Missing if an older version wrote the journal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<usize>,
     /// Its rules, in the policy's order.
     pub rules: Vec<RuleRecord>,
     /// The edges that it cuts on this node.

@@ -481,13 +481,11 @@ impl CutNamespace for NftNamespace {
         Ok(cuts.map(|cut| cut.seen_from(|| target_of(&self.file))).collect())
     }
 
-    fn holds(&self, id: &CutId) -> Result<Held, CutError> {
+    fn holds(&self, id: &CutId) -> Result<Option<Held>, CutError> {
         let known = inside(&self.file, || read_if_here(id))?.unwrap_or_default();
-        Ok(match known.records.iter().find(|record| record.cut.id == *id) {
-            None => Held::No,
-            Some(record) if record.last.is_some() && record.last == namespace_id(&self.file) => Held::Last,
-            Some(_) => Held::Yes,
-        })
+        let Some(record) = known.records.iter().find(|record| record.cut.id == *id) else { return Ok(None) };
+        let is_last = record.last.is_some() && record.last == namespace_id(&self.file);
+        Ok(Some(Held { nodes: record.cut.nodes, is_last }))
     }
 
     fn note(&mut self, id: &CutId, probes: &[EdgeProbe]) -> Result<bool, CutError> {

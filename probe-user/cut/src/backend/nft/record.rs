@@ -112,6 +112,7 @@ pub(super) fn sample(id: &str, place: u64, rules: Vec<PlannedRule>) -> NftCutRec
             applied: jiff::Timestamp::UNIX_EPOCH,
             since: BootInstant { ns: 1_500_000_000 },
             deadline: BootInstant { ns: 61_500_000_000 },
+            nodes: None,
             rules,
             edges: Vec::new(),
             probes: Vec::new(),

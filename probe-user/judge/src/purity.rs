@@ -32,6 +32,7 @@ const EDGES: &[&str] = &[
     "judge/src/map/journal.rs",
     "judge/src/map/runner.rs",
     "judge/src/map/survey.rs",
+    "judge/src/migration/revisions.rs",
     "judge/src/suite/file.rs",
     "judge/src/suite/journal.rs",
     "judge/src/suite/load.rs",

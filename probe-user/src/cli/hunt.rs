@@ -96,9 +96,9 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let result = hunt::run(&settings, &directory, &mut pools(&mut labs), &stop, &mut progress)?;
     write(&directory, &result)?;
     drop(progress);
-    let code = show(&result, &directory, args.format, verbose)?;
+    show(&result, &directory, args.format, verbose)?;
     applications::say_how_to_repeat(&labs[0].applications);
-    Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
+    Ok(if interrupt.came() { ExitCode::Interrupted } else { ExitCode::of_findings([result.consequence()]) })
 }
 
 /// Refuses a search on a cluster that netsplit did not make, unless `--may-destroy` has its name. `what` names the search.
@@ -125,7 +125,7 @@ pub(super) fn show(
     directory: &Path,
     format: Format,
     verbose: bool,
-) -> miette::Result<ExitCode> {
+) -> miette::Result<()> {
     format.print_wrapped(result, |paint| {
         let summary = closing(result, directory, paint, width());
         if verbose { details(result, paint, width()) + &summary } else { summary }
@@ -137,7 +137,7 @@ pub(super) fn show(
         super::output::say(&line);
     }
     say_reports(directory, &["report.html", "report.md", "result.json", "finds"]);
-    Ok(ExitCode::of_findings([result.consequence()]))
+    Ok(())
 }
 
 /// Shows what is tried, the worst so far, and the time left.

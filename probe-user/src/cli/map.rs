@@ -32,8 +32,7 @@ use netsplit_judge::{
     },
 };
 use netsplit_lab::setup::priority::Raised;
-use netsplit_model::cut::BackendChoice;
-use netsplit_model::shell;
+use netsplit_model::{consequence::Consequence, cut::BackendChoice, shell};
 use netsplit_report::map::{details, listing, run_in_words, terminal, write};
 
 /// The labs that one processor carries: if netsplit watches them by commands, and if it does not.
@@ -175,12 +174,12 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let result = map::run(&settings, &directory, &mut pools, &stop, &mut progress).map_err(failed)?;
     write(&directory, &result)?;
     drop(progress);
-    let code = show(&result, &directory, args.format, verbose)?;
+    show(&result, &directory, args.format, verbose)?;
     applications::say_how_to_repeat(&labs[0].applications);
     if result.tiers.iter().any(|tier| tier.is_wanted && !result.complete.contains(&tier.tier)) {
         say(&format!("to go on, repeat the command with `--out {}`", shell::word(&directory)));
     }
-    Ok(if interrupt.came() { ExitCode::Interrupted } else { code })
+    Ok(if interrupt.came() { ExitCode::Interrupted } else { ExitCode::of_findings([result.consequence()]) })
 }
 
 fn failed(error: MapError) -> miette::Report {
@@ -195,22 +194,21 @@ pub(super) fn show(
     directory: &Path,
     format: Format,
     verbose: bool,
-) -> miette::Result<ExitCode> {
+) -> miette::Result<()> {
     format.print_wrapped(result, |paint| {
         let summary = terminal(result, paint, width());
         if verbose { details(result, paint, width()) + &summary } else { summary }
     })?;
     say_reports(directory, &["report.html", "report.md", "result.json", "cuts"]);
-    let code = ExitCode::of_findings([result.consequence()]);
     // Beside harm, the summary says enough.
-    if code == ExitCode::HostCannot {
+    if result.consequence() == Consequence::Unknown {
         for finding in result.findings() {
             if let MapFinding::Incomplete(tier) = finding {
                 say(&format!("the tier `{}` has cuts without a result", tier.name()));
             }
         }
     }
-    Ok(code)
+    Ok(())
 }
 
 /// Shows the result of each run, how many cuts are done, and the time left.

@@ -16,7 +16,7 @@ use super::{
 use netsplit_judge::{
     against::{Side, changes},
     folder::ResultKind,
-    migration::{of_stored_hunt, of_stored_map},
+    migration::{of_stored_hunt, of_stored_map, revision_of_map},
     verdict::rebuild,
 };
 use netsplit_model::{
@@ -106,17 +106,15 @@ pub(super) fn run(Args { run: directory, against, format }: &Args) -> miette::Re
         }
         Some(ResultKind::Hunt) => {
             let format = table_or_json(directory, "a hunt", *format)?;
-            let result = netsplit_report::hunt::rebuild(directory)?;
+            let (result, journal) = netsplit_report::hunt::rebuild(directory)?;
             hunt::show(&result, directory, format, verbose)?;
-            let journal = netsplit_judge::hunt::read_journal(directory)?;
             Ok(ExitCode::of_findings([of_stored_hunt(&result, &journal)]))
         }
         Some(ResultKind::Map) => {
             let format = table_or_json(directory, "a map", *format)?;
-            let result = netsplit_report::map::rebuild(directory)?;
+            let (result, journal) = netsplit_report::map::rebuild(directory)?;
             map::show(&result, directory, format, verbose)?;
-            let journal = netsplit_judge::map::read_journal(directory)?;
-            Ok(ExitCode::of_findings([of_stored_map(&result, &journal)]))
+            Ok(ExitCode::of_findings([of_stored_map(&result, revision_of_map(directory, &journal))]))
         }
     }
 }

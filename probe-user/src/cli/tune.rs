@@ -36,7 +36,7 @@ use netsplit_judge::folder::{CONFIRMATION, ResultKind};
 use netsplit_judge::{
     compare,
     journal::{self, Journal},
-    migration::of_stored_tuning,
+    migration::{of_stored_tuning, revision_of_comparisons},
     verdict::{FIRST_RESULT, RESULT},
 };
 use netsplit_lab::{Lab, LabError, LabName, Options, Setting, Settings};
@@ -288,12 +288,26 @@ pub(super) fn show_again(directory: &Path, format: Format, verbose: bool) -> mie
     let (entries, search) = read(directory)?;
     let answer = answer_in(directory, &search);
     write_and_show(&answer, directory, format, verbose)?;
-    let revision = entries.iter().rev().find_map(|entry| match entry {
-        Entry::Revision(revision) => Some(revision.number),
-        _ => None,
-    });
-    let stored = of_stored_tuning(revision.unwrap_or(0), answer.state == State::Found, answer.consequence());
+    let stored = of_stored_tuning(
+        last_revision(directory, &entries),
+        answer.state == State::Found,
+        answer.consequence(),
+    );
     Ok(ExitCode::of_findings([stored]))
+}
+
+/// Returns the revision of the command that last worked on a tuning.
+fn last_revision(directory: &Path, entries: &[Entry]) -> u32 {
+    let mut written = None;
+    let mut comparisons = Vec::new();
+    for entry in entries {
+        match entry {
+            Entry::Revision(revision) => written = Some(revision.number),
+            Entry::Comparison { directory: name, .. } => comparisons.push(directory.join(name)),
+            Entry::Begun(_) => {}
+        }
+    }
+    written.unwrap_or_else(|| revision_of_comparisons(&comparisons))
 }
 
 fn answer_in(directory: &Path, search: &Search) -> Answer {

@@ -111,6 +111,28 @@ fn a_stored_map_has_the_same_cells() {
     assert_eq!((code, with_sorted_harm(tried.map(cell).collect())), (Some(1), with_sorted_harm(then)));
 }
 
+/// One release gave exit code 3 for cuts without a result, and wrote its revision only into the records of the runs.
+#[test]
+fn an_incomplete_map_keeps_the_exit_code_of_the_release_that_made_its_runs() {
+    let (folder, _) = stored("map", &["map.jsonl"]);
+    let map = folder.path().join("map");
+    let journal = fs::read_to_string(map.join("map.jsonl")).unwrap();
+    let entries: Vec<Value> = journal.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let harmless = entries.iter().find(|entry| entry["outcome"]["harm"] == json!([])).unwrap();
+    let (begun, surveyed) = (&entries[0], &entries[1]);
+    fs::write(map.join("map.jsonl"), format!("{begun}\n{surveyed}\n{harmless}\n")).unwrap();
+    let run = map.join(harmless["directory"].as_str().unwrap());
+    fs::create_dir(&run).unwrap();
+    for (number, code) in [(2, 0), (3, 3)] {
+        let event = json!({
+            "wall": "2027-01-09T07:20:41Z", "boot_ns": 1, "node": null, "source": "scenario",
+            "kind": "revision", "before": null, "after": { "number": number },
+        });
+        fs::write(run.join("events.jsonl"), format!("{event}\n")).unwrap();
+        assert_eq!(report(&map).0, Some(code), "revision {number}");
+    }
+}
+
 #[test]
 fn a_stored_tuning_has_the_same_question() {
     let (folder, _) = stored("tuning", &["tuning.jsonl"]);

@@ -5,16 +5,12 @@
 use super::STRICT_DEFAULTS;
 use crate::{
     hunt::{HuntJournalEntry, HuntResult},
-    map::{MapFinding, MapJournalEntry, MapResult},
+    map::{MapFinding, MapResult},
 };
 use netsplit_model::consequence::Consequence;
 
-pub fn of_stored_map(result: &MapResult, journal: &[MapJournalEntry]) -> Consequence {
-    let revision = journal.iter().rev().find_map(|entry| match entry {
-        MapJournalEntry::Begun { revision, .. } => Some(*revision),
-        _ => None,
-    });
-    if revision >= Some(STRICT_DEFAULTS) {
+pub fn of_stored_map(result: &MapResult, revision: u32) -> Consequence {
+    if revision >= STRICT_DEFAULTS {
         return result.consequence();
     }
     let mut findings = result.findings();

@@ -5,10 +5,12 @@
 
 mod answers;
 mod iptables;
+mod revisions;
 mod topologies;
 
 pub use answers::{of_stored_hunt, of_stored_map, of_stored_tuning};
 pub(crate) use iptables::without_lines_of_iptables;
+pub use revisions::{revision_of_comparisons, revision_of_map};
 pub(crate) use topologies::with_topologies_of;
 
 use netsplit_model::{

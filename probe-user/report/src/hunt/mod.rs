@@ -38,13 +38,14 @@ pub fn write(directory: &Path, result: &HuntResult) -> Result<(), ReportError> {
     written.finish_with(files)
 }
 
-/// Calculates the result of a hunt again from its journal, and writes its reports again.
-pub fn rebuild(directory: &Path) -> Result<HuntResult, ReportError> {
-    let result = HuntResult::of(&name(directory), &read_journal(directory)?);
+/// Calculates the result of a hunt again from its journal, and writes its reports again. Also returns the journal.
+pub fn rebuild(directory: &Path) -> Result<(HuntResult, Vec<HuntJournalEntry>), ReportError> {
+    let journal = read_journal(directory)?;
+    let result = HuntResult::of(&name(directory), &journal);
     if is_writable(directory) {
         write(directory, &result)?;
     }
-    Ok(result)
+    Ok((result, journal))
 }
 
 /// Returns the report for a terminal: the details, and then the summary. Its table is at most `width` columns wide.

@@ -51,7 +51,7 @@ fn a_warning_of_any_run_is_named() {
     outcome.unwrap().figures.warnings.push(crate::tests::warnings::typo());
     let journal: Vec<_> = entries.iter().map(|entry| serde_json::to_string(entry).unwrap() + "\n").collect();
     std::fs::write(folder.path().join("hunt.jsonl"), journal.concat()).unwrap();
-    let hunt = super::rebuild(folder.path()).unwrap();
+    let (hunt, _) = super::rebuild(folder.path()).unwrap();
     let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
     for report in [read("report.html"), read("report.md"), closing(&hunt, folder.path(), Paint::Plain, 120)] {
         assert!(

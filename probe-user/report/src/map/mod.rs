@@ -24,7 +24,7 @@ use crate::{
 };
 use netsplit_judge::{
     folder::CUTS,
-    map::{CutResult, MapResult, read_journal},
+    map::{CutResult, MapJournalEntry, MapResult, read_journal},
     verdict::{RESULT, name},
 };
 
@@ -43,13 +43,14 @@ pub fn write(directory: &Path, result: &MapResult) -> Result<(), ReportError> {
     written.finish_with(files)
 }
 
-/// Calculates the result of a map again from its journal, and writes its reports again.
-pub fn rebuild(directory: &Path) -> Result<MapResult, ReportError> {
-    let result = MapResult::of(&name(directory), &read_journal(directory)?);
+/// Calculates the result of a map again from its journal, and writes its reports again. Also returns the journal.
+pub fn rebuild(directory: &Path) -> Result<(MapResult, Vec<MapJournalEntry>), ReportError> {
+    let journal = read_journal(directory)?;
+    let result = MapResult::of(&name(directory), &journal);
     if is_writable(directory) {
         write(directory, &result)?;
     }
-    Ok(result)
+    Ok((result, journal))
 }
 
 /// Returns the title and the summary for a terminal.

@@ -59,9 +59,9 @@ fn write_reports(folder: &Path) -> Result<Option<String>, Failure> {
     } else if folder.join(judge::compare::JOURNAL).exists() {
         report::compare::terminal(&report::compare::rebuild(folder)?, Paint::Plain, WIDTH)
     } else if folder.join(judge::hunt::JOURNAL).exists() {
-        report::hunt::terminal(&report::hunt::rebuild(folder)?, Paint::Plain, WIDTH)
+        report::hunt::terminal(&report::hunt::rebuild(folder)?.0, Paint::Plain, WIDTH)
     } else if folder.join(judge::map::JOURNAL).exists() {
-        report::map::terminal(&report::map::rebuild(folder)?, Paint::Plain, WIDTH)
+        report::map::terminal(&report::map::rebuild(folder)?.0, Paint::Plain, WIDTH)
     } else if folder.join(EVENTS_FILE).exists() {
         let (result, events) = verdict::rebuild(folder)?;
         report::write(folder, &result, &events)?;

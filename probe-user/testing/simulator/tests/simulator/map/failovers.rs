@@ -5,7 +5,7 @@ use netsplit_model::{accept::TimeLimit, consequence::Consequence};
 use super::*;
 use netsplit_judge::{
     map::{LeaderLoss, NextFailover},
-    migration::of_stored_map,
+    migration::{of_stored_map, revision_of_map},
     scenario::{PreparedScenario, Scenario},
 };
 
@@ -139,11 +139,9 @@ fn a_map_is_good_only_when_each_cut_that_it_was_asked_for_has_a_result() {
         }
     }
     let result = MapResult::of("m", &entries);
-    assert_eq!([result.consequence(), of_stored_map(&result, &entries)], [Consequence::Unknown; 2]);
-
-    let MapJournalEntry::Begun { revision, .. } = &mut entries[0] else { panic!("{entries:?}") };
-    *revision = 0;
-    assert_eq!(of_stored_map(&result, &entries), Consequence::Note, "an older map keeps its exit code");
+    let revision = revision_of_map(folder.path(), &entries);
+    assert_eq!([result.consequence(), of_stored_map(&result, revision)], [Consequence::Unknown; 2]);
+    assert_eq!(of_stored_map(&result, 0), Consequence::Note, "an older map keeps its exit code");
 }
 
 #[test]

@@ -26,6 +26,7 @@ use netsplit_model::{
     policy::{PlannedRule, part_of},
     traffic::{PeerHits, RuleTraffic},
 };
+use netsplit_host::ephemeral_ports;
 
 /// How often counters are read.
 const GLANCE: Duration = Duration::from_millis(50);
@@ -148,9 +149,7 @@ struct RuleView {
 
 impl NodeView {
     fn new(meter: Box<dyn Meter>) -> Self {
-        let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
-        let last = range.split_whitespace().last().and_then(|port| port.parse::<u16>().ok());
-        let has_own_ports = last.is_some_and(|last| last < PlannedRule::FIRST_OBSERVER_PORT);
+        let has_own_ports = ephemeral_ports().is_some_and(|ports| *ports.end() < PlannedRule::FIRST_OBSERVER_PORT);
         Self {
             rules: meter.record().rules.iter().map(|_| RuleView::default()).collect(),
             meter,

@@ -1,5 +1,6 @@
 //! The agent's program for another host.
 
+use std::io::Read;
 use std::{
     collections::BTreeMap,
     env, fs,
@@ -10,6 +11,7 @@ use std::{
     thread,
 };
 
+use flate2::{Compression, bufread::GzEncoder};
 use sha2::{Digest, Sha512};
 
 use netsplit_model::{
@@ -26,13 +28,13 @@ pub(crate) struct Binary {
     pub(crate) content: Vec<u8>,
     /// The file on this machine.
     pub(crate) file: PathBuf,
-    packed: OnceLock<Option<Vec<u8>>>,
+    packed: OnceLock<Vec<u8>>,
 }
 
 impl Binary {
-    /// Returns the program as gzip packs it, or `None` if this machine cannot do that. It is packed once, also for many hosts.
-    pub(crate) fn packed(&self) -> Option<&[u8]> {
-        self.packed.get_or_init(|| gzip(&self.content)).as_deref()
+    /// Returns the program as gzip packs it. It is packed once, also for many hosts.
+    pub(crate) fn packed(&self) -> &[u8] {
+        self.packed.get_or_init(|| gzip(&self.content))
     }
 
     /// Returns the program for an architecture. It is read once, also if many hosts need it.
@@ -79,19 +81,10 @@ impl Binary {
     }
 }
 
-pub(crate) fn gzip(content: &[u8]) -> Option<Vec<u8>> {
-    let mut child = Command::new("gzip")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .ok()?;
-    let mut input = child.stdin.take()?;
-    thread::scope(|scope| {
-        let writer = scope.spawn(move || input.write_all(content));
-        let output = child.wait_with_output().ok()?;
-        (output.status.success() && matches!(writer.join(), Ok(Ok(())))).then_some(output.stdout)
-    })
+pub(crate) fn gzip(content: &[u8]) -> Vec<u8> {
+    let mut packed = Vec::new();
+    GzEncoder::new(content, Compression::default()).read_to_end(&mut packed).expect("memory can be read");
+    packed
 }
 
 /// Returns the architecture of an ELF file (`elf(5)`, `e_machine`), as `uname -m` names it.

@@ -312,7 +312,7 @@ mod tests {
     #[test]
     fn a_host_takes_the_program_packed_or_plain_and_keeps_no_damaged_one() {
         let program = b"#!/bin/sh\necho started\n";
-        let packed = crate::binary::gzip(program).unwrap();
+        let packed = crate::binary::gzip(program);
         let without_its_sum = &packed[..packed.len() - 8];
         for (form, bytes, starts) in
             [("plain", &program[..], true), ("gzip", &packed, true), ("gzip", without_its_sum, false)]

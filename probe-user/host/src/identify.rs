@@ -8,6 +8,7 @@ use netsplit_model::{
     cluster::Target,
     policy::{Found, narrow::ProcessBy},
 };
+use crate::User;
 
 const CGROUPS: &str = "/sys/fs/cgroup";
 
@@ -44,13 +45,13 @@ fn output(program: &str, arguments: &[&str]) -> Result<String, String> {
 
 /// A container has users of its own. Those of a host may be in a directory service.
 fn user(on: &Target, name: &str) -> Option<u32> {
-    let listed = || fs::read_to_string(path_on(on, "/etc/passwd".as_ref()).ok()?).ok();
-    let lines = if matches!(on, Target::Container(_)) {
-        listed()
-    } else {
-        output("getent", &["passwd", name]).ok().or_else(listed)
-    }?;
-    lines.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')?.split(':').nth(1)?.parse().ok())
+    if !matches!(on, Target::Container(_))
+        && let Some(user) = User::of_host(name)
+    {
+        return Some(user.uid);
+    }
+    let listed = User::all_in(&path_on(on, "/etc/passwd".as_ref()).ok()?);
+    Some(listed.iter().find(|user| user.name == name)?.uid)
 }
 
 fn of_unit(on: &Target, unit: &str) -> Result<String, String> {

@@ -17,11 +17,13 @@ mod moved;
 mod namespace;
 pub mod netlink;
 mod own;
+mod passwd;
 mod patroni;
 mod patroni_config;
 mod pgbouncer;
 pub mod pod;
 mod privilege;
+mod proc_files;
 mod process;
 mod program;
 mod resolver;
@@ -50,6 +52,7 @@ pub use namespace::{
     within_new,
 };
 pub use own::{call_this_host, is_here, is_own, observer, own_name, revert_command};
+pub use passwd::User;
 pub use patroni::PATRONICTL_CONFIG;
 pub(crate) use patroni::PatroniProcess;
 pub use patroni_config::{ConfigError, PatroniConfig};
@@ -57,6 +60,7 @@ pub use privilege::{
     POD_PRIVILEGE_FIX, PRIVILEGE_FIX, drop_unneeded_capabilities, is_in_user_namespace, missing_capabilities,
     missing_for_ebpf, privilege_fix,
 };
+pub use proc_files::{THIS_THREAD, ephemeral_ports, ip_sockets, open_file, open_files, read_proc, read_proc_of_machine, unix_sockets};
 pub use process::{Paused, Process, ProcessError};
 pub use program::{Program, ProgramError, helper, start_helpers_from};
 pub use resolver::lookup_host;
@@ -65,7 +69,7 @@ pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};
 pub use shell::OF_ONE_NODE;
 pub use shell::{EXIT, Shell};
 pub use stat::{
-    arguments, begin_of, environment_of, file_name, ids_of, is_runnable, is_stopped, parent_of, pids,
+    arguments, begin_of, environment_of, file_name, status_of, is_runnable, is_stopped, parent_of, pids,
     pids_since,
 };
 pub use stat::{descendants_of, file_of};

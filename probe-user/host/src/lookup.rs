@@ -5,6 +5,7 @@ use std::{
     net::{IpAddr, Ipv4Addr},
 };
 
+use procfs::net::RouteEntries;
 use rtnetlink::{
     packet_core::NLM_F_DUMP,
     packet_route::{
@@ -25,6 +26,7 @@ use netsplit_model::{
     cluster::Target,
     policy::{Found, Lookup},
 };
+use crate::{THIS_THREAD, read_proc};
 
 /// Returns the answer, or why there is none.
 pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
@@ -43,9 +45,7 @@ pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
                 .map(|(_, it)| it)
                 .collect()
         })?,
-        Lookup::Gateways => {
-            inside(on, &|| gateways(&fs::read_to_string("/proc/thread-self/net/route").unwrap_or_default()))?
-        }
+        Lookup::Gateways => inside(on, &gateways)?,
         Lookup::Container(name) => {
             let container = Target::Container(name.clone());
             let addresses = inside(&container, &held)?;
@@ -90,11 +90,9 @@ fn addresses(target: &Target, is_wanted: fn(AddressScope) -> bool) -> Vec<(u32, 
     answers.into_iter().flatten().flatten().filter_map(held).collect()
 }
 
-/// Reads the gateways of the default routes from the kernel's table for IPv4.
-fn gateways(routes: &str) -> Vec<IpAddr> {
-    let gateway = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, "00000000", gateway, ..] => u32::from_str_radix(gateway, 16).ok().filter(|it| *it != 0),
-        _ => None,
-    };
-    routes.lines().filter_map(gateway).map(|number| Ipv4Addr::from(number.to_ne_bytes()).into()).collect()
+/// Returns the gateways of the default routes for IPv4.
+fn gateways() -> Vec<IpAddr> {
+    let Ok(RouteEntries(mut routes)) = read_proc(format_args!("{THIS_THREAD}/net/route")) else { return Vec::new() };
+    routes.retain(|route| route.destination.is_unspecified() && !route.gateway.is_unspecified());
+    routes.iter().map(|route| route.gateway.into()).collect()
 }

@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use crate::{arguments, environment_of, ids_of};
+use crate::{arguments, environment_of, status_of};
 
 /// The variable that names the configuration file of `patronictl`.
 pub const PATRONICTL_CONFIG: &str = "PATRONICTL_CONFIG_FILE";
@@ -52,6 +52,7 @@ impl PatroniProcess {
         if let Some(file) = file {
             environment.push((PATRONICTL_CONFIG.into(), file.into()));
         }
+        let status = status_of(pid)?;
         let folder = fs::read_link(format!("/proc/{pid}/cwd"))?;
         Ok(Self {
             program,
@@ -59,9 +60,9 @@ impl PatroniProcess {
             file: file.map(|file| folder.join(file)),
             for_the_store,
             folder,
-            user: effective_id(pid, "Uid:")?,
-            group: effective_id(pid, "Gid:")?,
-            groups: ids_of(pid, "Groups:")?.iter().map(u32::to_string).collect(),
+            user: status.euid.to_string(),
+            group: status.egid.to_string(),
+            groups: status.groups.iter().map(u32::to_string).collect(),
         })
     }
 
@@ -106,10 +107,6 @@ fn is_for_the_store(variable: &OsStr) -> bool {
     FOR_THE_STORE.iter().any(|start| variable.as_bytes().starts_with(start.as_bytes()))
 }
 
-/// Returns a process's effective user or group. It is the second id on the line `key` (`proc_pid_status(5)`).
-fn effective_id(pid: u32, key: &str) -> io::Result<String> {
-    Ok(ids_of(pid, key)?.get(1).map_or_default(u32::to_string))
-}
 
 /// Returns the path of `patronictl` and Patroni's configuration file, by Patroni's command line.
 fn programs(arguments: &[String]) -> (PathBuf, Option<&String>) {

@@ -6,7 +6,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::path_on;
+use procfs::process::FDTarget;
+
+use crate::{open_files, path_on, unix_sockets};
 use netsplit_model::cluster::Node;
 
 /// Returns whether a process has the socket that the node's key `pgbouncer` names, or whether that cannot be seen.
@@ -21,21 +23,12 @@ pub(crate) fn may_be_of(pid: u32, node: &Node) -> bool {
     sockets.iter().any(|socket| socket == wanted || wanted_file.is_some() && identity(socket) == wanted_file)
 }
 
-/// Returns the paths of the Unix sockets that a process has open (`proc_net(5)`).
+/// Returns the paths of the Unix sockets that a process has open.
 fn sockets_of(pid: u32) -> Option<Vec<PathBuf>> {
-    let files = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.flatten();
-    let open: Vec<PathBuf> = files.filter_map(|file| fs::read_link(file.path()).ok()).collect();
-    let table = fs::read(format!("/proc/{pid}/net/unix")).ok()?;
-    let mut paths = Vec::new();
-    for line in String::from_utf8_lossy(&table).lines() {
-        let mut columns = line.split_whitespace().skip(6);
-        if let (Some(inode), Some(path)) = (columns.next(), columns.next())
-            && open.contains(&format!("socket:[{inode}]").into())
-        {
-            paths.push(path.into());
-        }
-    }
-    Some(paths)
+    let open: Vec<FDTarget> = open_files(pid).ok()?.flatten().map(|(_, file)| file).collect();
+    let mut sockets = unix_sockets(pid).ok()?;
+    sockets.retain(|socket| open.contains(&FDTarget::Socket(socket.inode)));
+    Some(sockets.into_iter().filter_map(|socket| socket.path).collect())
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use rustix::{
 
 pub use crate::in_pod::{Entered, entered, is_in_pod};
 use crate::{
-    Process, arguments, call_this_host, environment_of, ids_of, in_pod::IN_POD, parent_of, pids,
+    Process, arguments, call_this_host, environment_of, status_of, in_pod::IN_POD, parent_of, pids,
     process::is_server,
 };
 use netsplit_model::{
@@ -53,13 +53,13 @@ fn enter(container: &EnteredContainer) -> io::Result<Entered> {
     let gone = || io::Error::other("it has no process");
     let first = first_process(container.id.as_deref()).and_then(Process::open).ok_or_else(gone)?;
     let model = model_process(first.pid(), container.has_postgres);
-    let id = |key| ids_of(model, key)?.get(1).copied().ok_or_else(gone);
-    let (uid, gid) = (Uid::from_raw(id("Uid:")?), Gid::from_raw(id("Gid:")?));
+    let status = status_of(model)?;
+    let (uid, gid) = (Uid::from_raw(status.euid), Gid::from_raw(status.egid));
     Owner::process().create_folder(Path::new(OWN_FOLDER))?;
     let outside = File::open(OWN_FOLDER)?;
     // An earlier agent may have had another user, if the server had not started yet.
     fchown(&outside, Some(uid.as_raw()), Some(gid.as_raw()))?;
-    set_thread_groups(&ids_of(model, "Groups:")?.into_iter().map(Gid::from_raw).collect::<Vec<_>>())?;
+    set_thread_groups(&status.groups.into_iter().map(Gid::from_raw).collect::<Vec<_>>())?;
     set_thread_res_gid(gid, gid, gid)?;
     // Without CAP_SYS_PTRACE, only its own user can open the root folder of a process. Only root can make it the own one.
     set_thread_res_uid(Uid::ROOT, uid, Uid::ROOT)?;
@@ -97,7 +97,7 @@ fn first_process(id: Option<&str>) -> Option<u32> {
 
 /// Returns the process whose user the agent becomes. That is the container's first one, unless root starts the server as another user.
 fn model_process(first: u32, has_postgres: bool) -> u32 {
-    let is_root = |pid: u32| ids_of(pid, "Uid:").is_ok_and(|ids| ids.get(1) == Some(&0));
+    let is_root = |pid: u32| status_of(pid).is_ok_and(|status| status.euid == 0);
     let is_wanted = |pid: &u32| {
         let words = arguments(*pid);
         [Server::Patroni, Server::Postgres].into_iter().any(|server| is_server(server, &words))

@@ -21,7 +21,7 @@ use crate::{
     namespace_file, namespace_id, namespace_of_process, path_on,
     patroni_config::PatroniConfig,
     pgbouncer, pids,
-    stat::{arguments, begin_of, file_name, ids_of, is_stopped, parent_of},
+    stat::{arguments, begin_of, file_name, status_of, is_stopped, parent_of},
 };
 use netsplit_model::{
     agent::NamespaceId,
@@ -294,7 +294,7 @@ fn postmaster(node: &Node, home: &Home) -> Result<Option<u32>, ProcessError> {
     let text = fs::read_to_string(file).unwrap_or_default();
     let named: Option<u32> = text.lines().next().and_then(|line| line.trim().parse().ok());
     // A server in a container writes the id that it has there, which is the last one in its `NSpid`.
-    let innermost_id = |pid| ids_of(pid, "NSpid:").ok()?.pop();
+    let innermost_id = |pid| status_of(pid).ok()?.nspid?.pop().map(i32::cast_unsigned);
     Ok(named.and_then(|named| match home.pids {
         None => Some(named),
         Some(_) => pids().find(|pid| home.has(*pid) && innermost_id(*pid) == Some(named)),

@@ -8,6 +8,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use procfs::{LoadAverage, process::{Stat, Status}};
+
+use crate::read_proc;
+
 /// Returns the ids of all processes of this machine.
 pub fn pids() -> impl Iterator<Item = u32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -18,15 +22,16 @@ pub fn file_name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or(path)
 }
 
-/// Returns a process's command line. The last word is empty, because the kernel ends each word with a NUL.
+/// Returns a process's command line. The last word is empty, because the kernel ends each word with a NUL. `procfs` would leave out
+/// each empty argument.
 pub fn arguments(pid: u32) -> Vec<String> {
     let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     line.split(|byte| *byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
 }
 
-/// Returns the parent's id, the fourth field of `/proc/PID/stat` (`proc_pid_stat(5)`). `process` is an id, or `self`.
+/// Returns the parent's id. `process` is an id, or `self`.
 pub fn parent_of(process: impl Display) -> Option<u32> {
-    behind_the_name(process)?.split_whitespace().nth(1)?.parse().ok()
+    Some(stat_of(process)?.ppid.cast_unsigned())
 }
 
 /// Returns the children of a process, their children, and so on.
@@ -40,25 +45,22 @@ pub fn descendants_of(ancestor: u32) -> Vec<u32> {
     found.split_off(1)
 }
 
-/// Returns when a process began, in ticks since the machine booted, the field 22 of `/proc/PID/stat`. A zombie has ended.
+/// Returns when a process began, in ticks since the machine booted. A zombie has ended.
 pub fn begin_of(pid: u32) -> Option<u64> {
-    let fields = behind_the_name(pid)?;
-    let mut fields = fields.split_whitespace();
-    let state = fields.next()?;
-    fields.nth(18)?.parse().ok().filter(|_| !["Z", "X"].contains(&state))
+    let stat = stat_of(pid)?;
+    if matches!(stat.state, 'Z' | 'X') { None } else { Some(stat.starttime) }
 }
 
 /// Returns whether a signal has stopped the process (`proc_pid_stat(5)`: `T`).
 pub fn is_stopped(pid: u32) -> bool {
-    behind_the_name(pid).is_some_and(|fields| fields.trim_start().starts_with('T'))
+    stat_of(pid).is_some_and(|stat| stat.state == 'T')
 }
 
 /// Returns the ids of the process `first`, of all younger processes, and perhaps of older ones.
 pub fn pids_since(first: u32) -> impl Iterator<Item = u32> {
-    // The last field is the newest id (`proc_loadavg(5)`). If it is lower, the ids have started again from the lowest.
-    let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let newest = load.split_whitespace().next_back().and_then(|id| id.parse::<u32>().ok());
-    let lowest = if newest.is_some_and(|newest| newest >= first) { first } else { 0 };
+    // If the newest id is lower, the ids have started again from the lowest.
+    let load = read_proc::<LoadAverage>("loadavg");
+    let lowest = if load.is_ok_and(|load| load.latest_pid >= first) { first } else { 0 };
     pids().filter(move |pid| *pid >= lowest)
 }
 
@@ -66,24 +68,18 @@ pub fn pids_since(first: u32) -> impl Iterator<Item = u32> {
 pub fn is_runnable(pid: u32) -> bool {
     let mut threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     threads.any(|thread| {
-        let fields = behind_the_name(format_args!("{pid}/task/{}", thread.file_name().display()));
-        fields.is_some_and(|fields| fields.trim_start().starts_with('R'))
+        let stat = stat_of(format_args!("{pid}/task/{}", thread.file_name().display()));
+        stat.is_some_and(|stat| stat.state == 'R')
     })
 }
 
-/// Returns the fields of `/proc/PID/stat` from the third on. The second is the name, which can contain anything, so it
-/// ends at the last `)`.
-fn behind_the_name(process: impl Display) -> Option<String> {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    Some(stat.rsplit_once(')')?.1.to_owned())
+fn stat_of(process: impl Display) -> Option<Stat> {
+    read_proc(format_args!("{process}/stat")).ok()
 }
 
-/// Returns the ids in a line of `/proc/PID/status`, such as `Groups:` (`proc_pid_status(5)`). `Uid:` and `Gid:` have the real, the
-/// effective, the saved and the file system's id.
-pub fn ids_of(pid: u32, key: &str) -> io::Result<Vec<u32>> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
-    Ok(line.split_whitespace().filter_map(|id| id.parse().ok()).collect())
+/// Returns the users, groups and capabilities of a process (`proc_pid_status(5)`).
+pub fn status_of(pid: u32) -> io::Result<Status> {
+    read_proc(format_args!("{pid}/status"))
 }
 
 /// Returns the variables with which a process was started (`proc_pid_environ(5)`).

@@ -1,18 +1,19 @@
 //! Finds the systemd unit of a process.
 
-use std::fs;
+use procfs::ProcessCGroups;
+
+use crate::read_proc;
 
 /// Returns the service in which a process runs.
 pub fn unit_of(pid: u32) -> Option<String> {
-    let groups = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
+    let groups = read_proc(format_args!("{pid}/cgroup")).ok()?;
     unit_in(&groups).map(str::to_owned)
 }
 
 /// Returns the service that these control groups belong to (`proc_pid_cgroup(5)`).
-fn unit_in(groups: &str) -> Option<&str> {
-    let systemds = |line: &&str| line.starts_with("0::") || line.contains(":name=systemd:");
-    let mut paths = groups.lines().filter(systemds);
-    paths.find_map(|path| path.rsplit('/').find(|name| name.ends_with(".service")))
+fn unit_in(ProcessCGroups(groups): &ProcessCGroups) -> Option<&str> {
+    let mut of_systemd = groups.iter().filter(|group| group.hierarchy == 0 || group.controllers == ["name=systemd"]);
+    of_systemd.find_map(|group| group.pathname.rsplit('/').find(|name| name.ends_with(".service")))
 }
 
 #[cfg(test)]
@@ -34,7 +35,8 @@ mod tests {
             ),
             ("0::/user.slice/user-0.slice/session-3.scope\n", None),
         ] {
-            assert_eq!(unit_in(groups), unit, "{groups}");
+            let parsed = procfs::FromRead::from_read(groups.as_bytes()).unwrap();
+            assert_eq!(unit_in(&parsed), unit, "{groups}");
         }
     }
 }

@@ -6,6 +6,7 @@ use std::{
     fs::{self, File},
     io,
     os::fd::AsFd,
+    path::PathBuf,
     process::Command,
     sync::Mutex,
 };
@@ -19,7 +20,7 @@ use rustix::{
     },
 };
 
-use crate::{Container, ContainerError, NoResult, environment_of, ids_of};
+use crate::{Container, ContainerError, NoResult, User, environment_of, status_of};
 use netsplit_model::{causes::in_a_line, cluster::Target, lock, private::Owner};
 
 /// The capabilities with which netsplit cuts, enters namespaces, and looks into other processes.
@@ -41,7 +42,7 @@ struct Account {
     gid: u32,
     groups: Vec<u32>,
     /// The name and the home folder.
-    login: Option<(String, String)>,
+    login: Option<(String, PathBuf)>,
 }
 
 /// What a command has of a user and of a container.
@@ -74,9 +75,8 @@ impl Identity {
         })?;
         let account = match user {
             Some(user) => {
-                let all = fs::read_to_string(format!("/proc/{pid}/root/etc/passwd")).unwrap_or_default();
-                let line = all.lines().find(|line| line.split(':').next() == Some(user));
-                line.and_then(Account::parse).ok_or_else(|| no_user(user))?
+                let all = User::all_in(format!("/proc/{pid}/root/etc/passwd").as_ref());
+                all.into_iter().find(|listed| listed.name == user).map(Account::from).ok_or_else(|| no_user(user))?
             }
             None => Account::of_process(pid).ok_or_else(|| NoResult::NoPlace(format!("{name} has ended")))?,
         };
@@ -164,10 +164,7 @@ fn enter(pid: u32) -> io::Result<()> {
 }
 
 fn bounding_set(pid: u32) -> io::Result<CapabilitySet> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let mask =
-        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("CapBnd:")?.trim(), 16).ok());
-    Ok(CapabilitySet::from_bits_retain(mask.unwrap_or_default()))
+    Ok(CapabilitySet::from_bits_retain(status_of(pid)?.capbnd.unwrap_or_default()))
 }
 
 fn no_user(user: &str) -> NoResult {
@@ -180,30 +177,22 @@ impl Account {
         if let Some(known) = lock(&ACCOUNTS).get(user) {
             return Ok(known.clone());
         }
-        let ask = |program: &str, option: &str| {
-            let output = Command::new(program).args([option, user]).output().ok();
-            output.map_or_default(|output| String::from_utf8_lossy(&output.stdout).into_owned())
-        };
-        let mut account = Self::parse(ask("getent", "passwd").trim()).ok_or_else(|| no_user(user))?;
-        account.groups = ask("id", "-G").split_whitespace().filter_map(|group| group.parse().ok()).collect();
+        let mut account = Self::from(User::of_host(user).ok_or_else(|| no_user(user))?);
+        let groups = Command::new("id").args(["-G", user]).output().map(|output| output.stdout).unwrap_or_default();
+        account.groups = String::from_utf8_lossy(&groups).split_whitespace().filter_map(|group| group.parse().ok()).collect();
         lock(&ACCOUNTS).insert(user.to_owned(), account.clone());
         Ok(account)
     }
 
     fn of_process(pid: u32) -> Option<Self> {
-        let effective = |key| ids_of(pid, key).ok()?.get(1).copied();
-        Some(Self {
-            uid: effective("Uid:")?,
-            gid: effective("Gid:")?,
-            groups: ids_of(pid, "Groups:").ok()?,
-            login: None,
-        })
+        let status = status_of(pid).ok()?;
+        Some(Self { uid: status.euid, gid: status.egid, groups: status.groups, login: None })
     }
+}
 
-    /// Reads a line of `passwd(5)`.
-    fn parse(line: &str) -> Option<Self> {
-        let [name, _, uid, gid, _, home, ..] = line.split(':').collect::<Vec<_>>()[..] else { return None };
-        let login = Some((name.to_owned(), home.to_owned()));
-        Some(Self { uid: uid.parse().ok()?, gid: gid.parse().ok()?, groups: Vec::new(), login })
+impl From<User> for Account {
+
+    fn from(user: User) -> Self {
+        Self { uid: user.uid, gid: user.gid, groups: Vec::new(), login: Some((user.name, user.home)) }
     }
 }

@@ -137,14 +137,11 @@ impl Policy {
 
 /// Finds the program that holds packets back.
 fn program() -> Result<PathBuf, Error> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let (places, why) = match env::var_os("NETSPLIT_PROGRAM") {
-        Some(file) => (vec![PathBuf::from(file)], "NETSPLIT_PROGRAM names no file"),
-        None => {
-            (env::split_paths(&path).map(|folder| folder.join("netsplit")).collect(), "it is not in PATH")
-        }
+    let (found, why) = match env::var_os("NETSPLIT_PROGRAM") {
+        Some(file) => (Some(PathBuf::from(file)).filter(|file| file.is_file()), "NETSPLIT_PROGRAM names no file"),
+        None => (which::which("netsplit").ok(), "it is not in PATH"),
     };
-    places.into_iter().find(|file| file.is_file()).and_then(|file| path::absolute(file).ok()).ok_or_else(|| {
+    found.and_then(|file| path::absolute(file).ok()).ok_or_else(|| {
         Error(format!(
             "a rule that delays or throttles needs the program `netsplit`, but {why}; install it from the same commit as this \
              library, and add its folder to PATH or name it in NETSPLIT_PROGRAM"

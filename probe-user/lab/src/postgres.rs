@@ -42,7 +42,8 @@ pub(crate) fn stop(layout: &Layout, machines: &[Machine]) {
 
 /// Removes the System V segment of a PostgreSQL that was killed, if no process uses it.
 ///
-/// Line 7 of `postmaster.pid` has its key and id; `/proc/sysvipc/shm` has key, id and users.
+/// Line 7 of `postmaster.pid` has its key and id; `/proc/sysvipc/shm` has key, id and users. `procfs` cannot read that file if a segment
+/// belongs to a user whose id is above 65535.
 pub(crate) fn release_shared_memory(postmaster_pid: &Path) {
     let Ok(text) = fs::read_to_string(postmaster_pid) else { return };
     let Some(segment) = text.lines().nth(6).and_then(two_numbers) else { return };

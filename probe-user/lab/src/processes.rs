@@ -17,6 +17,7 @@ use super::{LabError, network};
 use netsplit_agent::host::{is_stopped, namespace_id, namespace_of_process, pids};
 use netsplit_model::clock::wait_until;
 use netsplit_model::{agent::NamespaceId, cluster::Target};
+use netsplit_host::arguments;
 
 /// The exit status of a child, once it has ended.
 pub(crate) type Exit = Arc<OnceLock<ExitStatus>>;
@@ -54,9 +55,7 @@ pub(crate) fn stopped_in(target: &Target) -> Vec<u32> {
 /// Returns the processes of a namespace whose title contains this word.
 pub(crate) fn titled(target: &Target, word: &str) -> Vec<u32> {
     let mut pids = pids_in(std::slice::from_ref(target));
-    pids.retain(|pid| {
-        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|title| title.contains(word))
-    });
+    pids.retain(|pid| arguments(*pid).iter().any(|title| title.contains(word)));
     pids
 }
 

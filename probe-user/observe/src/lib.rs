@@ -52,6 +52,7 @@ pub mod connections;
 #[cfg(test)]
 mod fakes;
 mod gaps;
+mod http;
 mod observers;
 mod process;
 mod stall;
@@ -65,6 +66,7 @@ pub use client::{Client, ENDED_FIRST, Operations, limit, milliseconds, unless_st
 pub use commands::SLOW_COMMAND;
 pub use commands::{Commands, examine_commands, node_role, node_roles, read_ids};
 pub use gaps::Sight;
+pub use http::{crypto_provider, http_client};
 pub use observers::{ObserveError, Observers, StopSignal};
 pub use stall::timeout;
 pub use subject::{Reporter, Subject, poll};

@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use which::which_in;
 use rustix::process::{Pid, Signal, kill_process};
 
 /// How often netsplit looks whether the command has ended.
@@ -22,8 +23,9 @@ const ESCALATION: [(Duration, Signal); 2] =
 /// Fails if there is no such program, and says that nothing was `done`. Returns `None` without a command.
 pub(super) fn command(words: &[OsString], done: &str) -> miette::Result<Option<Command>> {
     let [program, arguments @ ..] = words else { return Ok(None) };
+    let path = env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
     miette::ensure!(
-        can_run(program),
+        which_in(program, Some(path), ".").is_ok(),
         help =
             "name a program in PATH, or an executable file; for a line of the shell, write `-- sh -c 'LINE'`",
         "the command `{}` is not found, so nothing was {done}",
@@ -40,16 +42,6 @@ pub(super) fn code_of(status: ExitStatus) -> u8 {
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
 }
 
-fn can_run(program: &OsStr) -> bool {
-    let folders = if program.as_encoded_bytes().contains(&b'/') {
-        vec![PathBuf::new()]
-    } else {
-        env::split_paths(&env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into())).collect()
-    };
-    let is_program =
-        |file: &Path| file.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
-    folders.iter().any(|folder| is_program(&folder.join(program)))
-}
 
 /// Waits until the command ends. Returns `None` if `gives_up` is true before that.
 pub(super) fn wait(child: &mut Child, gives_up: impl Fn() -> bool) -> Option<ExitStatus> {

@@ -94,8 +94,9 @@ enum Verb {
     Compare(compare::Args),
     Hunt(hunt::Args),
     Tune(tune::Args),
-    #[command(flatten)]
-    ByHand(ByHand),
+    Apply(Box<apply::Args>),
+    Status(status::Args),
+    Revert(revert::Args),
     Client(client::Args),
     Watch(watch::Args),
     Report(report::Args),
@@ -117,14 +118,6 @@ enum Verb {
     /// Run one case. `netsplit client` starts it, and tells it what to do.
     #[command(hide = true)]
     ClientCase,
-}
-
-/// The verbs that cut by hand. Scripts time them, so `typed` also reads them alone.
-#[derive(Debug, Subcommand)]
-enum ByHand {
-    Apply(Box<apply::Args>),
-    Status(status::Args),
-    Revert(revert::Args),
 }
 
 impl Cli {
@@ -156,9 +149,9 @@ impl Cli {
             }
             Verb::Check(args) => check::run(&args),
             Verb::Explain(args) => explain::run(&args),
-            Verb::ByHand(ByHand::Apply(args)) => apply::run(&args),
-            Verb::ByHand(ByHand::Revert(args)) => revert::run(&args),
-            Verb::ByHand(ByHand::Status(args)) => status::run(&args, self.verbose > 0),
+            Verb::Apply(args) => apply::run(&args),
+            Verb::Revert(args) => revert::run(&args),
+            Verb::Status(args) => status::run(&args, self.verbose > 0),
             Verb::Run(args) => run::run(&args, self.verbose),
             Verb::Compare(args) => compare::run(&args, self.verbose > 0),
             Verb::Tune(args) => tune::run(&args, self.verbose > 0),

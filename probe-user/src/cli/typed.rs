@@ -3,11 +3,11 @@
 use std::{ffi::OsString, iter};
 
 use clap::{
-    Arg, Command, Error, FromArgMatches, Subcommand,
+    Arg, Command, Error, FromArgMatches,
     error::{ContextKind, ErrorKind},
 };
 
-use super::{ByHand, Cli, Verb, help, pods::PodArgs};
+use super::{Cli, help};
 
 /// What Rust and clap say about a number, and what netsplit says instead.
 const PLAIN: [(&str, &str); 6] = [
@@ -21,24 +21,11 @@ const PLAIN: [(&str, &str); 6] = [
 
 pub(super) fn parse(words: impl Iterator<Item = OsString>) -> Result<Cli, Error> {
     let words: Vec<_> = words.collect();
-    if let Some(cli) = parse_by_hand(&words) {
-        return Ok(cli);
-    }
     let mut command = in_any_case(help::command(), &words);
     let matches = command.try_get_matches_from_mut(words).map_err(in_plain_words)?;
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
-/// Parses a valid command that cuts by hand. To define the other verbs would take as long as the cut. Help and errors need all verbs.
-fn parse_by_hand(words: &[OsString]) -> Option<Cli> {
-    let verb = words.get(1)?.to_str()?;
-    if !ByHand::has_subcommand(verb) {
-        return None;
-    }
-    let matches = ByHand::augment_subcommands(Command::new("netsplit")).try_get_matches_from(words).ok()?;
-    let verb = Verb::ByHand(ByHand::from_arg_matches(&matches).ok()?);
-    Some(Cli { verbose: 0, pods: PodArgs::default(), verb })
-}
 
 /// Changes only the verbs that stand among the words, because each change costs time at every start.
 fn in_any_case(command: Command, words: &[OsString]) -> Command {
@@ -80,23 +67,6 @@ mod tests {
         parse(line.split(' ').map(Into::into)).err().map_or_default(|error| error.to_string())
     }
 
-    #[test]
-    fn a_cut_by_hand_is_read_as_with_all_verbs() {
-        for (line, is_read_alone) in [
-            ("netsplit apply --action drop --ports 5432 --for 30s", true),
-            ("netsplit apply --action drop --ports 5432 --for 30s -- ping -v", true),
-            ("netsplit revert --all", true),
-            ("netsplit status", true),
-            ("netsplit status -v", false),
-            ("netsplit -v status", false),
-        ] {
-            let words: Vec<OsString> = line.split(' ').map(Into::into).collect();
-            let whole =
-                Cli::from_arg_matches(&help::command().try_get_matches_from(&words).unwrap()).unwrap();
-            let alone = parse_by_hand(&words).map(|cli| format!("{cli:?}"));
-            assert_eq!(alone, is_read_alone.then(|| format!("{whole:?}")), "{line}");
-        }
-    }
 
     #[test]
     fn options_have_the_spellings_of_files() {

@@ -10,7 +10,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use procfs::{KernelStats, process::Stat};
+
 use netsplit_model::lock;
+use netsplit_host::{read_proc, read_proc_of_machine};
 
 /// The share of the processors' time that the runs may take.
 const FULL: f64 = 0.88;
@@ -74,14 +77,19 @@ struct Sample {
 }
 
 impl Sample {
-    /// Reads the first line of `/proc/stat` (`proc_stat(5)`).
+    #[expect(clippy::cast_precision_loss, reason = "a count of ticks is far below 2^52")]
     fn now() -> Self {
-        let text = fs::read_to_string("/proc/stat").unwrap_or_default();
-        let ticks: Vec<f64> =
-            text.split_whitespace().skip(1).take(8).filter_map(|it| it.parse().ok()).collect();
-        // Programs with a low priority give way. Their time is the second number, and idle time the fourth and fifth.
-        let idle = [1, 3, 4].iter().filter_map(|place| ticks.get(*place)).sum();
-        Self { at: Instant::now(), idle, own: own_ticks(), all: ticks.iter().sum() }
+        let (mut idle, mut all, mut own) = (0, 0, 0);
+        if let Ok(KernelStats { total, .. }) = read_proc_of_machine("stat") {
+            // Programs with a low priority give way.
+            idle = total.nice + total.idle + total.iowait.unwrap_or(0);
+            let of_the_kernel: u64 = [total.irq, total.softirq, total.steal].iter().flatten().sum();
+            all = idle + total.user + total.system + of_the_kernel;
+        }
+        if let Ok(stat) = read_proc::<Stat>("self/stat") {
+            own = stat.utime + stat.stime + (stat.cutime + stat.cstime).cast_unsigned();
+        }
+        Self { at: Instant::now(), idle: idle as f64, own: own as f64, all: all as f64 }
     }
 
     fn load_since(self, earlier: Self) -> Load {
@@ -93,12 +101,6 @@ impl Sample {
     }
 }
 
-/// Returns the ticks of this process and of its ended children: the fields 14 to 17 of `proc_pid_stat(5)`.
-fn own_ticks() -> f64 {
-    let text = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let from_the_third = text.rsplit(')').next().unwrap_or_default().split_whitespace();
-    from_the_third.skip(11).take(4).filter_map(|field| field.parse::<f64>().ok()).sum()
-}
 
 impl Room {
     pub(crate) fn new(watched_by: WatchedBy) -> Self {

@@ -7,7 +7,7 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
 
-use crate::{Revoked, key, provider, verifier::Verifier};
+use crate::{Revoked, key, crypto_provider, verifier::Verifier};
 
 /// Returns whether a client accepts a server that sends these certificates in DER, at a time since 1970. The name matters if a host is given.
 pub fn accepts(sent: &[&[u8]], trusted: Option<&[&[u8]]>, host: Option<&'static str>, now: Duration) -> bool {
@@ -20,7 +20,7 @@ pub fn accepts(sent: &[&[u8]], trusted: Option<&[&[u8]]>, host: Option<&'static 
         trusted: trusted.map(owned),
         revoked: Revoked::default(),
         other_names: host.map(|_| Vec::new()),
-        algorithms: provider().signature_verification_algorithms,
+        algorithms: crypto_provider().signature_verification_algorithms,
     };
     let now = UnixTime::since_unix_epoch(now);
     owned(sent)
@@ -31,5 +31,5 @@ pub fn accepts(sent: &[&[u8]], trusted: Option<&[&[u8]]>, host: Option<&'static 
 /// Returns the public part of the key in a file's content, if a client can use the key. `highest_cost` is in rounds of PBKDF2.
 pub fn public_key(content: &[u8], password: Option<&str>, highest_cost: u64) -> Option<Vec<u8>> {
     let secret = key::read_within(content, password, highest_cost).ok()?;
-    Some(provider().key_provider.load_private_key(secret).ok()?.public_key()?.to_vec())
+    Some(crypto_provider().key_provider.load_private_key(secret).ok()?.public_key()?.to_vec())
 }

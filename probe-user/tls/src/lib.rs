@@ -23,7 +23,6 @@ use std::{
 use rustls::{
     ClientConfig, Error, InconsistentKeys, SupportedProtocolVersion,
     client::ResolvesClientCert,
-    crypto::CryptoProvider,
     pki_types::{CertificateDer, ServerName},
     sign::{CertifiedKey, SingleCertAndKey},
     version::{TLS12, TLS13},
@@ -35,6 +34,7 @@ use netsplit_model::libpq::{Ssl, TlsVersion};
 pub use revoked::Revoked;
 use verifier::Verifier;
 use version1::Version1;
+use netsplit_observe::crypto_provider;
 
 /// Why the files cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -49,14 +49,6 @@ impl TlsError {
     fn of(file: &Path, why: &dyn ToString) -> Self {
         Self::File { file: file.display().to_string(), why: why.to_string() }
     }
-}
-
-#[expect(
-    deprecated,
-    reason = "a cluster's servers speak classical TLS, and the other provider needs minutes to build"
-)]
-pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
 }
 
 /// A client's files, in PEM format.
@@ -94,7 +86,7 @@ impl Tls {
             files.cert.as_ref().map(|cert| identity(cert, files.key.as_ref().unwrap_or(cert), password));
         let own = own.transpose()?;
         let trusted = files.cacert.as_deref().map(certificates).transpose()?;
-        let algorithms = provider().signature_verification_algorithms;
+        let algorithms = crypto_provider().signature_verification_algorithms;
         let verifier = Arc::new(Verifier {
             trusted,
             revoked: Revoked::default(),
@@ -178,7 +170,7 @@ impl Tls {
     }
 
     fn with_versions(&self, versions: &[&'static SupportedProtocolVersion]) -> ClientConfig {
-        let builder = ClientConfig::builder_with_provider(provider())
+        let builder = ClientConfig::builder_with_provider(crypto_provider())
             .with_protocol_versions(versions)
             .expect("ring knows TLS 1.2 and 1.3")
             .dangerous()
@@ -205,7 +197,7 @@ impl Tls {
 fn identity(cert: &Path, key: &Path, password: Option<&str>) -> Result<SingleCertAndKey, TlsError> {
     let content = fs::read(key).map_err(|why| TlsError::of(key, &why))?;
     let secret = key::read(&content, password).map_err(|why| TlsError::of(key, &why))?;
-    let secret = provider().key_provider.load_private_key(secret).map_err(TlsError::Identity)?;
+    let secret = crypto_provider().key_provider.load_private_key(secret).map_err(TlsError::Identity)?;
     let both = CertifiedKey::new(certificates(cert)?, secret);
     let matched = match both.cert.first().and_then(Version1::read) {
         Some(own) if both.key.public_key() == own.public_key() => Ok(()),

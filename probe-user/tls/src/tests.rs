@@ -31,7 +31,7 @@ fn key(name: &str, password: Option<&str>) -> Result<rustls::pki_types::PrivateK
 /// Returns why a server is refused in a year, or nothing. Its name matters if a host is given.
 fn refusal(sent: &str, trusted: &str, year: u64, host: Option<&'static str>) -> String {
     let name = ServerName::try_from(host.unwrap_or("other")).unwrap();
-    let algorithms = provider().signature_verification_algorithms;
+    let algorithms = crypto_provider().signature_verification_algorithms;
     let verifier = Verifier {
         reads_common_name: true,
         checks_usage: true,
@@ -68,7 +68,7 @@ fn each_issuer_needs_a_current_list_once_there_is_one() {
         (read(None, Some(folder.path()), None), "addressed", 2030, "UnknownRevocationStatus"),
         (read(None, Some(folder.path()), Some(&list)), "addressed", 2030, ""),
     ] {
-        let algorithms = provider().signature_verification_algorithms;
+        let algorithms = crypto_provider().signature_verification_algorithms;
         let trusted = Some(chain("root"));
         let verifier = Verifier {
             reads_common_name: true,
@@ -171,9 +171,9 @@ fn handshake(
     secret: &str,
     version: &'static SupportedProtocolVersion,
 ) -> Result<(), Error> {
-    let secret = provider().key_provider.load_private_key(key(secret, None).unwrap())?;
+    let secret = crypto_provider().key_provider.load_private_key(key(secret, None).unwrap())?;
     let own = Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain(cert), secret)));
-    let server = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[version])?;
+    let server = ServerConfig::builder_with_provider(crypto_provider()).with_protocol_versions(&[version])?;
     let server = ServerConnection::new(Arc::new(server.with_no_client_auth().with_cert_resolver(own)))?;
     let client = ClientConnection::new(client.shared(), "node1".try_into().unwrap())?;
     let (mut from, mut to) = (Connection::from(client), Connection::from(server));

@@ -5,7 +5,6 @@ use std::{fmt, str::FromStr};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::random;
 
 /// The id of a cut, such as `c3f9a1`. `netsplit revert` takes it as an argument.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, JsonSchema, Serialize, Deserialize)]
@@ -15,8 +14,7 @@ pub struct CutId(String);
 impl CutId {
     /// Returns a new name. 24 random bits are enough for the few cuts of a machine.
     pub fn random() -> Self {
-        let [a, b, c] = random::bytes();
-        Self(format!("{a:02x}{b:02x}{c:02x}"))
+        Self(format!("{:06x}", fastrand::u32(..1 << 24)))
     }
 }
 

@@ -5,7 +5,6 @@ mod doubt;
 mod hidden;
 mod id;
 mod lapse;
-pub mod random;
 mod request;
 mod status;
 

@@ -5,7 +5,7 @@
 
 use std::{fmt, num::ParseIntError, str::FromStr};
 
-use crate::{cut::random, events::Rows};
+use crate::events::Rows;
 
 const ROWS: u64 = 100_000_000;
 const CLIENTS: u64 = 100;
@@ -22,7 +22,7 @@ impl RunNumber {
     pub const MOST_GROUPS: usize = 10;
 
     pub fn random() -> Self {
-        Self(100_000 + u32::from_be_bytes(random::bytes()) % 800_000)
+        Self(fastrand::u32(100_000..900_000))
     }
 
     /// Returns the number of one of several groups in this run. Its last digit is the group's place.

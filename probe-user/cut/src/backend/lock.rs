@@ -9,11 +9,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use procfs::{LockType, Locks};
 use rustix::{
     fs::{FlockOperation, Mode, OFlags, flock, major, minor, openat},
     io::Errno,
     mount::{FsMountFlags, FsOpenFlags, MountAttrFlags, fsconfig_create, fsmount, fsopen},
 };
+use netsplit_host::read_proc;
 
 /// How long a controller waits for other processes, each of which needs a second or two.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(2);
@@ -83,11 +85,10 @@ impl Busy {
     }
 }
 
-/// Returns the process that holds a lock on the file with this device and inode, from a line of `/proc/locks`:
-/// `1: FLOCK ADVISORY WRITE PID MAJOR:MINOR:INODE 0 EOF`.
+/// Returns the process that holds a lock on the file with this device and inode.
 pub fn lock_holder((device, inode): (u64, u64)) -> Option<u32> {
-    let locks = fs::read_to_string("/proc/locks").ok()?;
-    let file = format!(" {:02x}:{:02x}:{inode} ", major(device), minor(device));
-    let line = locks.lines().find(|line| line.contains(" FLOCK ") && line.contains(&file))?;
-    line.split_whitespace().nth(4)?.parse().ok()
+    let Locks(locks) = read_proc("locks").ok()?;
+    let file = (major(device), minor(device), inode);
+    let mut on_file = locks.iter().filter(|lock| (lock.devmaj, lock.devmin, lock.inode) == file);
+    on_file.find(|lock| lock.lock_type == LockType::FLock)?.pid.map(i32::cast_unsigned)
 }

@@ -6,9 +6,11 @@
 
 use std::{fs, os::unix::fs::MetadataExt};
 
+use procfs::KernelStats;
 use serde::{Deserialize, Serialize};
 
 use netsplit_host::{pids, pod::is_in_pod};
+use netsplit_host::read_proc_of_machine;
 
 /// A host, by the inode number of its PID namespace (`pid_namespaces(7)`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -36,8 +38,7 @@ impl HostId {
     /// Returns a name by which the answers of several hosts can be compared. It changes if the wall clock is set.
     pub fn unique_name(self) -> String {
         // Containers of systemd-nspawn and LXC have a `boot_id` of their own. All containers see in which second the kernel booted.
-        let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
-        let booted = stat.lines().find_map(|line| line.strip_prefix("btime ")).unwrap_or_default();
+        let booted = read_proc_of_machine("stat").map_or(0, |stat: KernelStats| stat.btime);
         format!("{booted}/{}", self.0)
     }
 

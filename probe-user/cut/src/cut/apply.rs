@@ -21,7 +21,7 @@ use netsplit_host::within;
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Protected, Target},
-    cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, PlannedHooks, random},
+    cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, PlannedHooks},
     policy::{NodePlan, Plan},
     proof::{EVERYONE, PlannedEdge},
 };
@@ -52,7 +52,7 @@ pub(super) fn apply_for(
         }
         if enforcer.repeats_chance() {
             // 32 bits only, so that an operator can type the seed again.
-            request.plan.settle_seeds(|| u32::from_ne_bytes(random::bytes()).into());
+            request.plan.settle_seeds(|| fastrand::u32(..).into());
         }
         let lock = enforcer.lock_within(&targets, patience)?;
         let ready = prepare(lock.as_ref(), &request)?;

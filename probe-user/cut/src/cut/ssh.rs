@@ -13,7 +13,9 @@ use std::{
     sync::LazyLock,
 };
 
-use netsplit_host::{environment_of, namespace_id, namespace_of_process, parent_of, pids};
+use procfs::{net::{TcpNetEntry, TcpState}, process::FDTarget};
+
+use netsplit_host::{environment_of, ip_sockets, open_files, namespace_id, namespace_of_process, parent_of, pids};
 use netsplit_model::{agent::NamespaceId, cluster::Target};
 
 /// The process names of SSH servers (`proc_pid_comm(5)`); OpenSSH 9.8 added `sshd-session`.
@@ -85,27 +87,27 @@ impl SshSession {
 /// Each namespace is read once, when it is first needed: for each read the kernel searches its table of all
 /// connections, which takes milliseconds.
 #[derive(Debug, Default)]
-pub struct Connections(HashMap<NamespaceId, Vec<Row>>);
+pub struct Connections(HashMap<NamespaceId, Vec<TcpNetEntry>>);
 
 impl Connections {
     /// Returns the connections in a process's network namespace.
-    pub(super) fn seen_by(&mut self, pid: u32) -> &[Row] {
+    pub(super) fn seen_by(&mut self, pid: u32) -> &[TcpNetEntry] {
         let Some(namespace) = namespace_of_process(pid) else { return &[] };
-        self.0.entry(namespace).or_insert_with(|| rows(pid))
+        self.0.entry(namespace).or_insert_with(|| established(pid))
     }
 
     /// Returns the connections that a server's process holds.
     fn held_by(&mut self, pid: u32, own: bool) -> Vec<SshSession> {
         let (namespace, held) = (namespace_of_process(pid), sockets(pid));
         let rows = self.seen_by(pid).iter().filter(|row| held.contains(&row.inode));
-        rows.map(|row| SshSession { client: row.remote, server: row.local, namespace, own }).collect()
+        rows.map(|row| SshSession { client: row.remote_address, server: row.local_address, namespace, own }).collect()
     }
 }
 
-fn rows(pid: u32) -> Vec<Row> {
-    let tables = ["tcp", "tcp6"]
-        .map(|table| fs::read_to_string(format!("/proc/{pid}/net/{table}")).unwrap_or_default());
-    tables.iter().flat_map(|table| table.lines()).filter_map(established).collect()
+fn established(pid: u32) -> Vec<TcpNetEntry> {
+    let mut sockets = ip_sockets(pid, "tcp").unwrap_or_default();
+    sockets.retain(|socket| socket.state == TcpState::Established);
+    sockets
 }
 
 /// How this process was started. It does not change while the process runs.
@@ -164,55 +166,8 @@ pub(super) fn is_named(pid: u32, names: &[&str]) -> bool {
 
 /// Returns the inodes of the sockets that a process holds.
 pub(super) fn sockets(pid: u32) -> HashSet<u64> {
-    inodes(pid, "socket")
-}
-
-/// Returns the inodes of a process's open files of one kind, `socket` or `pipe` (`proc_pid_fd(5)`).
-pub(super) fn inodes(pid: u32, kind: &str) -> HashSet<u64> {
-    let entries = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    let links = entries.filter_map(|entry| fs::read_link(entry.path()).ok());
-    links.filter_map(|link| inode_in(&link, kind)).collect()
-}
-
-/// Parses a link such as `pipe:[4711]`.
-pub(super) fn inode_in(link: &Path, kind: &str) -> Option<u64> {
-    link.to_str()?.strip_prefix(kind)?.strip_prefix(":[")?.strip_suffix(']')?.parse().ok()
-}
-
-/// A socket in `/proc/net/tcp` or a table like it (`proc_pid_net(5)`).
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Row {
-    pub(super) local: SocketAddr,
-    pub(super) remote: SocketAddr,
-    pub(super) inode: u64,
-}
-
-pub(super) fn established(line: &str) -> Option<Row> {
-    const ESTABLISHED: &str = "01";
-    (line.split_whitespace().nth(3)? == ESTABLISHED).then(|| row(line))?
-}
-
-pub(super) fn row(line: &str) -> Option<Row> {
-    let words: Vec<&str> = line.split_whitespace().collect();
-    let &[_, local, remote, .., inode] = words.first_chunk::<10>()?;
-    Some(Row { local: endpoint(local)?, remote: endpoint(remote)?, inode: inode.parse().ok()? })
-}
-
-/// Parses an address as the kernel prints it: 32-bit words in network order, each printed as a number in the machine's
-/// byte order.
-fn endpoint(text: &str) -> Option<SocketAddr> {
-    let (address, port) = text.split_once(':')?;
-    let word =
-        |at: usize| Some(u32::from_str_radix(address.get(at * 8..at * 8 + 8)?, 16).ok()?.to_ne_bytes());
-    let address = match address.len() {
-        8 => IpAddr::from(Ipv4Addr::from(word(0)?)),
-        32 => {
-            let octets = [word(0)?, word(1)?, word(2)?, word(3)?].concat();
-            Ipv6Addr::from(<[u8; 16]>::try_from(octets).ok()?).to_canonical()
-        }
-        _ => return None,
-    };
-    Some(SocketAddr::new(address, u16::from_str_radix(port, 16).ok()?))
+    let files = open_files(pid).into_iter().flatten().flatten();
+    files.filter_map(|(_, file)| if let FDTarget::Socket(inode) = file { Some(inode) } else { None }).collect()
 }
 
 #[cfg(test)]
@@ -228,21 +183,6 @@ mod tests {
         assert_eq!(parse("nonsense 1 2 3"), None);
     }
 
-    #[test]
-    fn the_kernels_table_is_read() {
-        let row = "   0: 0B00580A:0016 0C00580A:C350 01 00000000:00000000 02:000A7D8C 00000000     0        0 4711 2";
-        let expected = Row {
-            local: "10.88.0.11:22".parse().unwrap(),
-            remote: "10.88.0.12:50000".parse().unwrap(),
-            inode: 4711,
-        };
-        // The words are in the machine's byte order.
-        if cfg!(target_endian = "little") {
-            assert_eq!(established(row), Some(expected));
-        }
-        assert_eq!(established(&row.replace(" 01 ", " 0A ")), None, "it only listens");
-        assert_eq!(established("  sl  local_address rem_address   st tx_queue"), None);
-    }
 
     #[test]
     fn a_real_connection_is_found_by_its_sockets() {

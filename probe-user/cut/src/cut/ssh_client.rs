@@ -4,6 +4,7 @@
 //! does. Pipes join all of these: a proxy has pipes to its `ssh`, and a master gets the standard streams of each session. So the kernel
 //! knows the way, and netsplit reads no configuration of `ssh`.
 
+use std::os::fd::RawFd;
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     fs,
@@ -11,8 +12,11 @@ use std::{
     process,
 };
 
-use super::ssh::{Connections, inode_in, inodes, is_named, sockets};
+use procfs::process::FDTarget;
+
+use super::ssh::{Connections, is_named, sockets};
 use netsplit_host::pids;
+use netsplit_host::{open_file, open_files};
 
 impl Connections {
     /// Returns the connections of these `ssh` processes: to their hosts, or to the first jump host or proxy on the way. Each is the client's
@@ -21,18 +25,22 @@ impl Connections {
         let held: HashSet<u64> =
             Pipes::read(clients).joined_to(clients).into_iter().flat_map(sockets).collect();
         let connections = self.seen_by(process::id()).iter().filter(|row| held.contains(&row.inode));
-        connections.map(|row| (row.local, row.remote)).collect()
+        connections.map(|row| (row.local_address, row.remote_address)).collect()
     }
 
     /// Returns whether a connection has this client's end. The address alone does not tell: many machines have that of Docker's bridge.
     pub fn begins_here(&mut self, client: SocketAddr) -> bool {
-        self.seen_by(process::id()).iter().any(|row| row.local == client)
+        self.seen_by(process::id()).iter().any(|row| row.local_address == client)
     }
 }
 
 /// Returns the inode of a process's standard stream, if that is a pipe.
-fn pipe_of(pid: u32, stream: u8) -> Option<u64> {
-    inode_in(&fs::read_link(format!("/proc/{pid}/fd/{stream}")).ok()?, "pipe")
+fn pipe_of(pid: u32, stream: RawFd) -> Option<u64> {
+    inode_of_pipe(&open_file(pid, stream).ok()?)
+}
+
+fn inode_of_pipe(file: &FDTarget) -> Option<u64> {
+    if let FDTarget::Pipe(inode) = file { Some(*inode) } else { None }
 }
 
 /// The inodes of the pipes that processes hold.
@@ -48,7 +56,8 @@ impl Pipes {
         let mut pipes = Self::default();
         for pid in pids() {
             if clients.contains(&pid) || is_named(pid, &["ssh"]) {
-                pipes.of_ssh.insert(pid, inodes(pid, "pipe"));
+                let files = open_files(pid).into_iter().flatten().flatten();
+pipes.of_ssh.insert(pid, files.filter_map(|(_, file)| inode_of_pipe(&file)).collect());
             } else if let (Some(input), Some(output)) = (pipe_of(pid, 0), pipe_of(pid, 1)) {
                 pipes.of_others.insert(pid, [input, output]);
             }

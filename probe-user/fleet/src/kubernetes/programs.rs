@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use which::which_all;
 use sha2::{Digest, Sha256};
 
 use crate::binary::{Binary, machine_of};
@@ -31,10 +32,8 @@ impl Bundle {
 
     /// Returns this machine's `nft`, if it has one for this architecture. The `PATH` of an ordinary user lacks its folder.
     pub(super) fn nft(machine: &str) -> Option<Arc<Self>> {
-        let path = env::var_os("PATH").unwrap_or_default();
-        let mut folders = env::split_paths(&path).chain(["/usr/sbin", "/sbin"].map(PathBuf::from));
-        folders.find_map(|folder| {
-            let file = folder.join("nft");
+        let in_path = which_all("nft").into_iter().flatten();
+        in_path.chain(["/usr/sbin/nft", "/sbin/nft"].map(PathBuf::from)).find_map(|file| {
             let content = fs::read(&file).ok().filter(|content| machine_of(content) == Some(machine))?;
             Some(Self::of("nft", &file, &content))
         })

@@ -106,8 +106,7 @@ impl Greeting<'_> {
         }
         let Some(binary) = self.binary.clone() else { return Ok(None) };
         if let Some(gzip) = line.strip_prefix(NEED) {
-            let packed = if gzip.is_empty() { None } else { binary.packed() };
-            let (form, bytes) = packed.map_or(("plain", &binary.content[..]), |packed| ("gzip", packed));
+            let (form, bytes) = if gzip.is_empty() { ("plain", &binary.content[..]) } else { ("gzip", binary.packed()) };
             self.send(format!("{form} {}\n", bytes.len()).as_bytes());
             self.send(bytes);
         } else if line == NONE {

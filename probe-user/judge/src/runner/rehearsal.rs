@@ -265,13 +265,8 @@ impl<'r> Rehearsal<'r> {
 
 /// Looks for a program on this machine, where the step `run` starts it.
 fn find(program: &str) -> Result<(), String> {
-    let is_there = match env::var_os("PATH") {
-        _ if program.contains('/') => Path::new(program).exists(),
-        Some(path) => env::split_paths(&path).any(|folder| folder.join(program).exists()),
-        // The system then has folders of its own.
-        None => true,
-    };
-    if is_there {
+    // Without `PATH`, the system has folders of its own.
+    if which::which(program).is_ok() || env::var_os("PATH").is_none() && !program.contains('/') {
         Ok(())
     } else {
         Err(format!("this machine has no program `{program}`; install it, or write its path"))

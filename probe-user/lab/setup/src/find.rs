@@ -6,10 +6,12 @@ use std::{
     process::Command,
 };
 
+use which::{which, which_in};
+
 use crate::extra_postgres;
 
 /// The folders that are searched after `PATH`. `sudo` leaves some of them out.
-const USUAL: [&str; 4] = ["/usr/bin", "/usr/sbin", "/usr/local/bin", "/usr/local/sbin"];
+const USUAL: &str = "/usr/bin:/usr/sbin:/usr/local/bin:/usr/local/sbin";
 
 /// Where packages install PostgreSQL: a folder, and the text before the major version in the names of its entries.
 const POSTGRES: [(&str, &str); 3] = [
@@ -23,9 +25,7 @@ const POSTGRES: [(&str, &str); 3] = [
 
 /// Returns a program from `PATH`, or from where servers are usually installed.
 pub fn program(name: &str) -> Option<PathBuf> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let folders = env::split_paths(&path).chain(USUAL.map(PathBuf::from));
-    folders.map(|folder| folder.join(name)).find(|file| file.is_file())
+    which(name).or_else(|_| which_in(name, Some(USUAL), "/")).ok()
 }
 
 /// Returns the folder with the programs of the newest PostgreSQL server from a package, or else of the one in `PATH`.
@@ -81,29 +81,8 @@ fn not_listed(list: &str, packages: &[String]) -> Vec<String> {
     packages.iter().filter(|package| !is_there(package)).cloned().collect()
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct User {
-    pub name: String,
-    pub uid: u32,
-    pub gid: u32,
-    pub home: PathBuf,
-}
-
-/// Returns a user from `/etc/passwd` (`passwd(5)`).
-pub fn user(name: &str) -> Option<User> {
-    parse_user(&fs::read_to_string("/etc/passwd").ok()?, name)
-}
-
-fn parse_user(passwd: &str, name: &str) -> Option<User> {
-    passwd.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        if fields.next() != Some(name) {
-            return None;
-        }
-        let uid = fields.nth(1)?.parse().ok()?;
-        let gid = fields.next()?.parse().ok()?;
-        Some(User { name: name.to_owned(), uid, gid, home: fields.nth(1)?.into() })
-    })
+pub(crate) fn has_user(name: &str) -> bool {
+    Command::new("getent").args(["passwd", name]).output().is_ok_and(|output| output.status.success())
 }
 
 #[cfg(test)]
@@ -117,15 +96,6 @@ mod tests {
         assert_eq!(not_listed(list, &asked), ["b", "f"]);
     }
 
-    #[test]
-    fn a_user_is_read_from_passwd() {
-        let passwd = "root:x:0:0:root:/root:/bin/bash\npostgres:x:101:104:PostgreSQL administrator,,,:/var/lib/postgresql:/bin/bash\n";
-        assert_eq!(
-            parse_user(passwd, "postgres"),
-            Some(User { name: "postgres".into(), uid: 101, gid: 104, home: "/var/lib/postgresql".into() })
-        );
-        assert_eq!(parse_user(passwd, "post"), None);
-    }
 
     #[test]
     fn the_newest_server_is_found_where_each_system_installs_it() {

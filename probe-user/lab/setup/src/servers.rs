@@ -53,7 +53,7 @@ impl Sign {
         match self {
             Self::Program(name) => find::program(name).is_some(),
             Self::Postgres => find::postgres_bin().is_some(),
-            Self::User(name) => find::user(name).is_some(),
+            Self::User(name) => find::has_user(name),
         }
     }
 

@@ -29,6 +29,7 @@ use std::{
 
 use super::LabError;
 use netsplit_model::at_once;
+use netsplit_host::arguments;
 
 /// The Debian that `netsplit lab setup --hosts` installs.
 pub const IMAGE: &str = netsplit_setup::IMAGE;
@@ -168,11 +169,7 @@ impl BootedHosts {
         // `unshare` runs `world.sh`, which runs a shell for each host, which runs systemd-nspawn.
         let shells = children(self.world.id()).into_iter().flat_map(children);
         let mut nspawns = shells.flat_map(children);
-        let runs = |pid: &u32| {
-            let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-            arguments.split(|byte| *byte == 0).any(|argument| argument == machine.as_bytes())
-        };
-        nspawns.find(runs).ok_or_else(|| LabError::HostEnded(host.to_owned()))
+        nspawns.find(|pid| arguments(*pid).contains(&machine)).ok_or_else(|| LabError::HostEnded(host.to_owned()))
     }
 }
 

@@ -103,12 +103,11 @@ impl Probe {
     pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
     pub(crate) fn new(shape: &Shape) -> Self {
-        let http = reqwest::Client::builder()
-            .no_proxy()
+        let http = netsplit_observe::http_client()
             .timeout(Self::ANSWER_TIMEOUT)
             .pool_max_idle_per_host(0)
             .build()
-            .unwrap_or_default();
+            .expect("these settings are valid");
         Self { http, nodes: shape.nodes.clone() }
     }
 

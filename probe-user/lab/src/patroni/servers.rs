@@ -8,9 +8,9 @@ use netsplit_model::{
     cluster::lab_setting::{POSTGRES, postgres_major},
     private::Owner,
 };
-pub(crate) use netsplit_setup::find::User;
+pub(crate) use netsplit_host::User;
 use netsplit_setup::{
-    find::{postgres_bin, postgres_bin_of, program, user},
+    find::{postgres_bin, postgres_bin_of, program},
     patroni::{FOLDER, bin as patroni_bin},
 };
 
@@ -62,7 +62,7 @@ impl Servers {
         let haproxy = need("haproxy".to_owned(), program("haproxy"));
         let setsid = need("setsid (util-linux)".to_owned(), program("setsid"));
         let patroni_bin = need(format!("Patroni {patroni}{}", others(patroni)), patroni_bin(patroni));
-        let user = user("postgres");
+        let user = User::of_host("postgres");
         if user.is_none() {
             missing.push("the user `postgres`".to_owned());
         }

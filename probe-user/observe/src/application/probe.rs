@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reqwest::{Client, ClientBuilder, Response, header::LOCATION, redirect::Policy};
+use reqwest::{Client, ClientBuilder, Response, header::LOCATION};
 
 use super::{
     command::{Running, SUCCESS},
@@ -58,7 +58,7 @@ impl Probe {
         http: ClientBuilder,
         quotes_output: bool,
     ) -> reqwest::Result<Self> {
-        let http = http.no_proxy().redirect(Policy::none()).pool_max_idle_per_host(0).user_agent("netsplit");
+        let http = http.pool_max_idle_per_host(0).user_agent("netsplit");
         Ok(Self { by, limit, shell, client: http.build()?, quotes_output })
     }
 

@@ -63,7 +63,7 @@ impl Shop {
 
     fn start(&self, stop: &StopCheck<'_>) -> Result<Watcher, Refused> {
         let mut watcher = Watcher::new(&self.cluster, self.sink.clone());
-        let http = reqwest::Client::builder();
+        let http = crate::http_client();
         Starting::begin(&mut watcher, &self.cluster, &self.order(), Route::default(), http)?.wait(stop)?;
         Ok(watcher)
     }
@@ -253,7 +253,7 @@ fn without_logs_no_error_has_a_body_or_more_than_a_last_line() {
     let order = ApplicationOrder { quotes_output: false, ..shop.order() };
     let url = serve_by_number(|_| "500 Oops\r\ncontent-length: 5\r\n\r\nerika");
     let shell = Route::default().shell(&shop.cluster, &order);
-    let probe = Probe::new(ProbeBy::Url(url), LONG, shell, reqwest::Client::builder(), false).unwrap();
+    let probe = Probe::new(ProbeBy::Url(url), LONG, shell, crate::http_client(), false).unwrap();
     let outcome = netsplit_host::block_on(probe.ask()).unwrap();
     assert_eq!(outcome, Outcome::Fails("status 500: Internal Server Error".to_owned()));
 
@@ -287,7 +287,7 @@ fn rounds_forgive_a_pool_only_if_its_failures_end() {
         let shop = Shop::with(&[]);
         let shell = Route::default().shell(&shop.cluster, &shop.order());
         let probe =
-            super::probe::Probe::new(ProbeBy::Url(url), LONG, shell, reqwest::Client::builder(), true)
+            super::probe::Probe::new(ProbeBy::Url(url), LONG, shell, crate::http_client(), true)
                 .unwrap();
         let pool = super::pool::Pool { application: "shop".to_owned(), probe: &probe };
         assert_eq!(netsplit_host::block_on(pool.after_the_recovery(16, within)).unwrap().failed, failed);

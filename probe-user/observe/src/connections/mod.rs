@@ -21,6 +21,7 @@ use netsplit_model::{
     cluster::{Inventory, Target},
     policy::{Found, Protocol},
 };
+use netsplit_host::ephemeral_ports;
 pub use packets::Capture;
 pub use sockets::{congested_ports, listening, listening_beside, udp_ports};
 
@@ -69,7 +70,7 @@ pub fn used_ports(on: &Target, protocol: Protocol) -> Result<Found, Refused> {
 /// Watches the network namespace of the calling thread.
 fn watch_here(machine: &str, span: Duration, stop: &StopCheck<'_>) -> io::Result<Vec<Connection>> {
     let (mut capture, end) = (Capture::open()?, Instant::now() + span);
-    let mut datagrams = Datagrams { ephemeral: ephemeral_ports(), seen: HashSet::new() };
+    let mut datagrams = Datagrams { ephemeral: ephemeral_ports().unwrap_or(32_768..=60_999), seen: HashSet::new() };
     let mut own = HashMap::new();
     let mut is_own =
         |address: IpAddr| *own.entry(address).or_insert_with(|| has_address(address).unwrap_or_default());
@@ -101,12 +102,6 @@ fn is_for_many(address: IpAddr) -> bool {
     address.is_multicast() || matches!(address, IpAddr::V4(own) if own.octets()[3] == 255 )
 }
 
-/// Returns the ports that the kernel gives to clients.
-fn ephemeral_ports() -> RangeInclusive<u16> {
-    let text = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
-    let mut numbers = text.split_whitespace().filter_map(|number| number.parse().ok());
-    numbers.next().unwrap_or(32768)..=numbers.next().unwrap_or(60999)
-}
 
 /// Tells the requests among datagrams from their answers.
 struct Datagrams {

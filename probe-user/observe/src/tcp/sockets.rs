@@ -8,10 +8,12 @@ use std::{
     time::Duration,
 };
 
+use procfs::{net::TcpState, process::FDTarget};
 use libc::{c_int, socklen_t};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use super::give_up::{Details, Keepalive, RTO_MIN, Socket, State};
+use netsplit_host::{THIS_THREAD, ip_sockets, open_files};
 
 /// A socket that a process has open, and that is connected or connecting.
 #[derive(Clone, Debug)]
@@ -39,30 +41,25 @@ pub(crate) fn with_closed_to(servers: &[SocketAddr]) -> Vec<Open> {
     for server in servers {
         peers.extend(spellings(server).into_iter().map(|spelling| (spelling, *server)));
     }
-    table("tcp").lines().filter_map(|line| open_in(line, &peers)).collect()
+    tcp_table().lines().filter_map(|line| open_in(line, &peers)).collect()
 }
 
 /// Returns whether a socket of `tcp` or `udp` has this address, or a connection to it has just been closed.
 pub fn is_served(protocol: &str, address: SocketAddr) -> bool {
-    const TIME_WAIT: &str = "06";
-    let ips = [address.ip(), Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
-    let written: Vec<_> =
-        ips.iter().flat_map(|ip| spellings(&SocketAddr::new(*ip, address.port()))).collect();
-    let is_it = |end: &str| written.iter().any(|it| it == end);
-    table(protocol).lines().any(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, own, peer, state, ..] => is_it(own) || state == TIME_WAIT && is_it(peer),
-        _ => false,
+    let is_it = |end: SocketAddr| {
+        end.port() == address.port() && (end.ip() == address.ip() || end.ip().is_unspecified())
+    };
+    let sockets = ip_sockets(THIS_THREAD, protocol).unwrap_or_default();
+    sockets.iter().any(|socket| {
+        is_it(socket.local_address) || socket.state == TcpState::TimeWait && is_it(socket.remote_address)
     })
 }
 
-fn table(protocol: &str) -> String {
-    let read = |name: &str| fs::read_to_string(format!("/proc/thread-self/net/{name}")).unwrap_or_default();
+/// Returns the text of the kernel's tables of TCP. `procfs` leaves out their timers and retransmissions.
+fn tcp_table() -> String {
+    let read = |name: &str| fs::read_to_string(format!("/proc/{THIS_THREAD}/net/{name}")).unwrap_or_default();
     // For each table, the kernel walks the hash table of the whole host. That takes milliseconds.
-    if read("sockstat6").contains(&format!("{}6: inuse 0\n", protocol.to_uppercase())) {
-        read(protocol)
-    } else {
-        read(protocol) + &read(&format!("{protocol}6"))
-    }
+    if read("sockstat6").contains("TCP6: inuse 0\n") { read("tcp") } else { read("tcp") + &read("tcp6") }
 }
 
 /// Returns how the kernel's tables can write an address. An IPv6 socket can connect to IPv4, too.
@@ -149,16 +146,13 @@ impl Owners {
     }
 
     fn add(&mut self, process: u32) -> io::Result<()> {
-        for file in fs::read_dir(format!("/proc/{process}/fd"))?.flatten() {
-            let target = match fs::read_link(file.path()) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                target => target?,
-            };
-            let inode = target
-                .to_str()
-                .and_then(|name| name.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok());
-            if let (Some(inode), Ok(number)) = (inode, file.file_name().to_string_lossy().parse()) {
-                self.by_inode.insert(inode, Descriptor { process, number });
+        for file in open_files(process)? {
+            match file {
+                Ok((number, FDTarget::Socket(inode))) => {
+                    self.by_inode.insert(inode, Descriptor { process, number });
+                }
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                Ok(_) | Err(_) => {}
             }
         }
         Ok(())

@@ -22,9 +22,9 @@ fn with_sample() -> ServerConfig {
     let cert = CertificateDer::from_pem_slice(&fs::read(format!("{SAMPLES}/v1.crt")).unwrap()).unwrap();
     let key = PrivateKeyDer::from_pem_slice(&fs::read(format!("{SAMPLES}/ec.key")).unwrap()).unwrap();
     let both =
-        rustls::sign::CertifiedKey::new(vec![cert], provider().key_provider.load_private_key(key).unwrap());
+        rustls::sign::CertifiedKey::new(vec![cert], crypto_provider().key_provider.load_private_key(key).unwrap());
     let config =
-        ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().unwrap();
+        ServerConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions().unwrap();
     config.with_no_client_auth().with_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(both)))
 }
 

@@ -8,7 +8,6 @@ use std::{fs, path::PathBuf, sync::Arc};
 use reqwest::{
     ClientBuilder,
     dns::{Addrs, Name, Resolve, Resolving},
-    redirect::Policy,
 };
 
 use super::{Operator, Patroni, patroni::host_in};
@@ -22,6 +21,7 @@ use netsplit_model::{
 };
 use netsplit_observe::ObserveError;
 use netsplit_tls::{Tls, TlsPaths};
+use netsplit_observe::http_client;
 
 /// The fix for a server whose certificate netsplit does not accept.
 pub(crate) const UNVERIFIED: &str = "name the server's authority as `cacert` in [tls], and add its name to `host_names` of a node or \
@@ -194,12 +194,12 @@ impl Resolve for Resolver {
     }
 }
 
-/// Returns the settings of every HTTP client. A proxy from the environment, or a redirect, would lead a request and its login elsewhere.
+/// Returns the settings of every HTTP client.
 pub(crate) fn http(tls: Option<&Tls>) -> ClientBuilder {
     let builder =
-        reqwest::Client::builder().no_proxy().redirect(Policy::none()).dns_resolver(Arc::new(Resolver));
+        http_client().dns_resolver(Arc::new(Resolver));
     match tls {
-        Some(tls) => builder.use_preconfigured_tls(tls.config()),
+        Some(tls) => builder.tls_backend_preconfigured(tls.config()),
         None => builder,
     }
 }

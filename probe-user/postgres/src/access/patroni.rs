@@ -7,7 +7,7 @@ use std::{
 };
 
 use super::{Operator, Owner, SYSTEM_AUTHORITIES, connect::variable_of, python};
-use netsplit_host::{ConfigError, PatroniConfig, Process, environment_of, ids_of, path_on};
+use netsplit_host::{ConfigError, PatroniConfig, Process, environment_of, User, status_of, path_on};
 use netsplit_model::{
     cluster::{Node, Server, Target},
     endpoint::HttpEndpoint,
@@ -131,12 +131,11 @@ impl Patroni {
     /// A Patroni that does not run will run as the owner of its data.
     fn home_of_user(&self) -> Option<PathBuf> {
         let id = match self.pid {
-            Some(pid) => *ids_of(pid, "Uid:").ok()?.get(1)?,
+            Some(pid) => status_of(pid).ok()?.euid,
             None => Owner::of_file(&self.config.file("postgresql.data_dir")?).ok()?.user.as_raw(),
         };
-        let users = fs::read_to_string(path_on(&self.place, Path::new("/etc/passwd")).ok()?).ok()?;
-        let entry = users.lines().find(|entry| entry.split(':').nth(2) == Some(&id.to_string()))?;
-        entry.split(':').nth(5).map(PathBuf::from)
+        let users = User::all_in(&path_on(&self.place, Path::new("/etc/passwd")).ok()?);
+        Some(users.into_iter().find(|user| user.uid == id)?.home)
     }
 }
 

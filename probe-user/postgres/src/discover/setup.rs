@@ -9,7 +9,7 @@ use std::{
 use serde_json::{Map, Value};
 
 use super::endpoints::store_ports;
-use netsplit_host::{PatroniConfig, ids_of};
+use netsplit_host::{PatroniConfig, status_of};
 use netsplit_model::cluster::{LocalConnection, PatroniSetup, Store, is_truthy};
 
 /// Returns the prefix of Patroni's keys, with a `/` at both ends.
@@ -92,13 +92,9 @@ pub(crate) fn is_unreadable(pid: u32, file: &Path) -> bool {
 }
 
 fn has_right(pid: u32, file: &Path, bits: fn(u32) -> u32) -> bool {
-    let ids = |key| ids_of(pid, key).unwrap_or_default();
-    let Ok(file) = fs::metadata(file) else { return false };
-    let groups = [ids("Gid:"), ids("Groups:")].concat();
-    // The second one is the effective user.
-    ids("Uid:")
-        .get(1)
-        .is_some_and(|user| file.mode() & bits(right_to_write(*user, &groups, file.uid(), file.gid())) != 0)
+    let (Ok(status), Ok(file)) = (status_of(pid), fs::metadata(file)) else { return false };
+    let groups = [vec![status.rgid, status.egid, status.sgid, status.fgid], status.groups].concat();
+    file.mode() & bits(right_to_write(status.euid, &groups, file.uid(), file.gid())) != 0
 }
 
 /// Returns the bits of a file's mode that let this user write to it.

@@ -21,6 +21,9 @@ const RETRY: Duration = Duration::from_millis(250);
 /// The longest answer to a `GET` that is read.
 const LONGEST_ANSWER: u64 = 16 * 1024 * 1024;
 
+/// The most headers of such an answer. Python's own client has this limit.
+const MOST_HEADERS: usize = 100;
+
 /// The text for a service that ends the connection before it sends anything.
 const CLOSED: &str = "closed the connection without an answer";
 
@@ -89,18 +92,18 @@ async fn ask(
     }
 }
 
-/// Parses the status and the body of a response. Returns `None` if it is incomplete or not HTTP.
+/// Returns the status and the body of a response, or `None` if it is incomplete or not HTTP.
 pub(crate) fn response(answer: &[u8]) -> Option<(u16, Vec<u8>)> {
-    const END: &[u8] = b"\r\n\r\n";
-    let end = answer.windows(END.len()).position(|bytes| bytes == END)?;
-    let (head, body) = (str::from_utf8(&answer[..end]).ok()?, &answer[end + END.len()..]);
-    let mut lines = head.lines();
-    let status = lines.next()?.strip_prefix("HTTP/")?.split(' ').nth(1)?.parse().ok()?;
-    let length = lines.find_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse::<usize>().ok())?
-    });
-    length.is_none_or(|length| length <= body.len()).then(|| (status, body.to_vec()))
+    let mut headers = [httparse::EMPTY_HEADER; MOST_HEADERS];
+    let mut head = httparse::Response::new(&mut headers);
+    let httparse::Status::Complete(end) = head.parse(answer).ok()? else { return None };
+    let body = &answer[end..];
+    let header = head.headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"));
+    let length = header.and_then(|header| str::from_utf8(header.value).ok()?.parse::<usize>().ok());
+    if length.is_some_and(|length| body.len() < length) {
+        return None;
+    }
+    Some((head.code?, body.to_vec()))
 }
 
 #[cfg(test)]

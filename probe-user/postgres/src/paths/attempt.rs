@@ -20,7 +20,7 @@ use super::{
 };
 use crate::access::{Operator, Owner, as_owner, connect_to_socket};
 use netsplit_cut::probe::{open_connection, try_port};
-use netsplit_host::{Process, descendants_of, ids_of, path_on, within};
+use netsplit_host::{Process, descendants_of, status_of, path_on, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     at_once,
@@ -148,8 +148,8 @@ fn owner_of(server: Server, machine: &Node) -> Option<Owner> {
     if server == Server::Haproxy {
         pid = descendants_of(pid).pop().unwrap_or(pid);
     }
-    let effective = |key| ids_of(pid, key).ok()?.get(1).copied();
-    Some(Owner { user: Uid::from_raw(effective("Uid:")?), group: Gid::from_raw(effective("Gid:")?) })
+    let status = status_of(pid).ok()?;
+    Some(Owner { user: Uid::from_raw(status.euid), group: Gid::from_raw(status.egid) })
 }
 
 /// Replication needs packets of full size. If only those get no answer, the network loses them.

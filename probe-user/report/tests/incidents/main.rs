@@ -8,6 +8,7 @@ mod first_screen;
 mod pair;
 mod reasons;
 
+use std::io;
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
@@ -17,6 +18,7 @@ use std::{
 use netsplit_judge::verdict::{RunResult, rebuild};
 use netsplit_model::events::Event;
 use netsplit_report::{Paint, closing};
+use flate2::read::GzDecoder;
 use serde::Deserialize;
 
 /// The incidents whose reason the summary does not name.
@@ -60,10 +62,8 @@ fn why(summary: &str) -> String {
 fn judged(folder: &Path) -> (RunResult, Vec<Event>) {
     let run = tempfile::tempdir().unwrap();
     fs::copy(folder.join("scenario.toml"), run.path().join("scenario.toml")).unwrap();
-    let record = File::create(run.path().join("events.jsonl")).unwrap();
-    let unpacked =
-        Command::new("gzip").arg("-dc").arg(folder.join("events.jsonl.gz")).stdout(record).status();
-    assert!(unpacked.unwrap().success(), "{}", folder.display());
+    let mut unpacked = GzDecoder::new(File::open(folder.join("events.jsonl.gz")).unwrap());
+    io::copy(&mut unpacked, &mut File::create(run.path().join("events.jsonl")).unwrap()).unwrap();
     rebuild(run.path()).unwrap()
 }
 

@@ -1,10 +1,13 @@
 //! Stored runs, suites, comparisons, hunts and maps. Each is judged in a copy, so the original stays as it is.
 
+use std::io;
 use std::{
     fs::{self, File},
     path::Path,
     process::Command,
 };
+
+use flate2::read::GzDecoder;
 
 use netsplit_judge::{self as judge, recorder::EVENTS_FILE, verdict};
 use netsplit_report::{self as report, Paint};
@@ -42,10 +45,7 @@ fn copy_input(file: &Path, copy: &Path) -> Result<(), Failure> {
     if INPUTS.iter().any(|input| extension == *input) {
         fs::copy(file, copy)?;
     } else if file.ends_with("events.jsonl.gz") {
-        let unpacked = File::create(copy.with_extension(""))?;
-        if !Command::new("gzip").arg("-dc").arg(file).stdout(unpacked).status()?.success() {
-            return Err(format!("gzip cannot unpack {}", file.display()).into());
-        }
+        io::copy(&mut GzDecoder::new(File::open(file)?), &mut File::create(copy.with_extension(""))?)?;
     }
     Ok(())
 }

@@ -52,7 +52,7 @@ pub fn text_of_file(path: &Path) -> io::Result<String> {
     Err(io::Error::other(format!("it is {what}; netsplit needs a regular file here")))
 }
 
-/// Reads a text in UTF-8 or UTF-16 to its end, but not beyond [`LARGEST_FILE`].
+/// Reads a text in UTF-8, or in UTF-16 with a byte order mark, to its end, but not beyond [`LARGEST_FILE`].
 pub fn text_of(source: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     source.take(LARGEST_FILE as u64 + 1).read_to_end(&mut bytes).map_err(|error| without_number(&error))?;
@@ -65,15 +65,9 @@ pub fn text_of(source: impl Read) -> io::Result<String> {
 
 fn decoded(bytes: &[u8]) -> Result<String, String> {
     const FIX: &str = "save it as UTF-8";
-    let wide = |unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = bytes.as_chunks::<2>();
-        let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-        String::from_utf16(&units).ok().filter(|_| rest.is_empty())
-    };
-    // Without a byte order mark, the zero byte of the first character shows UTF-16.
     let text = match bytes {
-        [0xff, 0xfe, ..] | [_, 0, ..] => wide(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, _, ..] => wide(u16::from_be_bytes),
+        [0xff, 0xfe, ..] => String::from_utf16le(bytes).ok(),
+        [0xfe, 0xff, ..] => String::from_utf16be(bytes).ok(),
         _ if bytes.contains(&0) => None,
         _ => Some(str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
             let line = bytes[..error.valid_up_to()].split(|&byte| byte == b'\n').count();
@@ -81,7 +75,7 @@ fn decoded(bytes: &[u8]) -> Result<String, String> {
         })?),
     };
     let text = text.filter(|text| !text.contains('\0'));
-    let text = text.ok_or_else(|| format!("it is no text in UTF-8 or UTF-16; if it is a text, {FIX}"))?;
+    let text = text.ok_or_else(|| format!("it is no text in UTF-8, or in UTF-16 with a byte order mark; if it is a text, {FIX}"))?;
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
@@ -100,12 +94,12 @@ mod tests {
     #[test]
     fn every_unicode_encoding_of_an_editor_gives_the_same_text() {
         let text = "description = \"café\"\r\n";
-        for saved in [text.to_owned(), format!("\u{feff}{text}")] {
-            let wide = |bytes: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
-            for bytes in [saved.clone().into_bytes(), wide(u16::to_le_bytes), wide(u16::to_be_bytes)] {
-                assert_eq!(decoded(&bytes).as_deref(), Ok(text));
-            }
+        let marked = format!("\u{feff}{text}");
+        let wide = |saved: &str, bytes: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+        for bytes in [text.into(), marked.clone().into_bytes(), wide(&marked, u16::to_le_bytes), wide(&marked, u16::to_be_bytes)] {
+            assert_eq!(decoded(&bytes).as_deref(), Ok(text));
         }
+        assert!(decoded(&wide(text, u16::to_le_bytes)).unwrap_err().ends_with("save it as UTF-8"));
         assert!(decoded(b"a = 1\nb = 'caf\xe9'").unwrap_err().starts_with("line 2 has a character"));
         assert!(decoded(b"\x7fELF\x02\0\0").unwrap_err().starts_with("it is no text"));
     }

@@ -66,7 +66,7 @@ impl Case<'_> {
             trusted: Some(read(self.trusted)),
             revoked: Revoked::default(),
             other_names: Some(Vec::new()),
-            algorithms: provider().signature_verification_algorithms,
+            algorithms: crypto_provider().signature_verification_algorithms,
         };
         let now = UnixTime::since_unix_epoch(Duration::from_secs(self.moment()));
         let outcome = verifier.verify_server_cert(&sent[0], &sent[1..], &host, &[], now);
@@ -237,7 +237,7 @@ fn no_bit_of_a_chain_can_change() {
     openssl.sign("node1", "middle", "");
     let [root, middle, own] = ["root", "middle", "node1"]
         .map(|name| certificates(&openssl.path(&format!("{name}.crt"))).unwrap().remove(0));
-    let algorithms = provider().signature_verification_algorithms;
+    let algorithms = crypto_provider().signature_verification_algorithms;
     let verifier = Verifier {
         reads_common_name: true,
         checks_usage: true,

@@ -19,6 +19,7 @@ use netsplit_model::{
     cut::{Backend, UnsupportedRule},
     policy::{Direction, PlannedRule, narrow::ProcessBy},
 };
+use netsplit_host::{THIS_THREAD, ip_sockets};
 
 /// The inode of the machine's own cgroup namespace (`PROC_CGROUP_INIT_INO`).
 const OF_THE_MACHINE: &str = "cgroup:[4026531835]";
@@ -125,30 +126,15 @@ pub(super) fn make_sets(user: u64, sets: &str, open: &[OpenSocket]) -> String {
 
 /// Returns the sockets of the calling thread's network namespace.
 pub(super) fn open_sockets() -> Vec<OpenSocket> {
-    let of = |(file, protocol): (&str, u8)| {
-        let table = fs::read_to_string(format!("/proc/thread-self/net/{file}")).unwrap_or_default();
-        table.lines().filter_map(|line| socket_in(line, protocol)).collect::<Vec<_>>()
-    };
-    [("tcp", TCP), ("tcp6", TCP), ("udp", UDP), ("udp6", UDP)].into_iter().flat_map(of).collect()
+    let mut open = Vec::new();
+    for (table, protocol) in [("tcp", TCP), ("udp", UDP)] {
+        // A socket that is closed already has the inode 0, and no user.
+        for socket in ip_sockets(THIS_THREAD, table).into_iter().flatten().filter(|socket| socket.inode != 0) {
+            let peer = Some(socket.remote_address).filter(|peer| peer.port() != 0);
+            open.push(OpenSocket { user: socket.uid.into(), protocol, own: socket.local_address, peer });
+        }
+    }
+    open
 }
 
-/// Reads a line of such a table (`proc_net(5)`). A socket that is closed already has the inode 0, and no user.
-fn socket_in(line: &str, protocol: u8) -> Option<OpenSocket> {
-    let [_, own, peer, _, _, _, _, user, _, inode, ..] = line.split_whitespace().collect::<Vec<_>>()[..]
-    else {
-        return None;
-    };
-    let peer = Some(end_in(peer)?).filter(|peer| peer.port() != 0);
-    (inode != "0").then_some(OpenSocket { user: user.parse().ok()?, protocol, own: end_in(own)?, peer })
-}
 
-fn end_in(text: &str) -> Option<SocketAddr> {
-    let (address, port) = text.split_once(':')?;
-    let word =
-        |digits: &[u8]| Some(u32::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?.to_ne_bytes());
-    let bytes = address.as_bytes().chunks(8).map(word).collect::<Option<Vec<_>>>()?.concat();
-    let address = <[u8; 4]>::try_from(&*bytes)
-        .map(IpAddr::from)
-        .or_else(|_| <[u8; 16]>::try_from(&*bytes).map(IpAddr::from));
-    Some(SocketAddr::new(address.ok()?.to_canonical(), u16::from_str_radix(port, 16).ok()?))
-}

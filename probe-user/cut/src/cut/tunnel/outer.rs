@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use procfs::{net::TcpState, process::FDTarget};
 use ipnet::IpNet;
 use rtnetlink::{
     packet_core::NLM_F_DUMP,
@@ -18,12 +19,13 @@ use rtnetlink::{
     },
 };
 
-use crate::cut::ssh::{established, row, sockets};
+use crate::cut::ssh::sockets;
 use netsplit_host::{Program, netlink::ask, pids};
 use netsplit_model::{
     cluster::Protected,
     policy::{PortRange, Protocol},
 };
+use netsplit_host::{THIS_THREAD, ip_sockets, open_files};
 
 const KINDS: [&str; 16] = [
     "vxlan",
@@ -192,26 +194,26 @@ fn of_wireguard(port: &str, endpoints: &str) -> Vec<Outer> {
 
 /// Returns the packets of each socket of the programs that serve a tun interface.
 fn of_program(interface: &str) -> Vec<Outer> {
-    let serves = |pid: &u32| {
-        let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten().take(FIRST_FILES);
-        files
-            .filter(|file| fs::read_link(file.path()).is_ok_and(|path| path.ends_with("net/tun")))
-            .filter_map(|file| {
-                fs::read_to_string(format!("/proc/{pid}/fdinfo/{}", file.file_name().display())).ok()
-            })
-            .any(|info| info.lines().any(|line| line.strip_prefix("iff:\t") == Some(interface)))
-    };
-    let held: HashSet<u64> = pids().filter(serves).flat_map(sockets).collect();
+    let held: HashSet<u64> = pids().filter(|pid| serves(*pid, interface)).flat_map(sockets).collect();
     let mut all = Vec::new();
-    for (table, protocol) in
-        [("udp", Protocol::Udp), ("udp6", Protocol::Udp), ("tcp", Protocol::Tcp), ("tcp6", Protocol::Tcp)]
-    {
-        let table = fs::read_to_string(format!("/proc/thread-self/net/{table}")).unwrap_or_default();
-        let rows = table.lines().filter_map(if protocol == Protocol::Tcp { established } else { row });
-        let own = rows.filter(|row| held.contains(&row.inode) && !row.local.ip().is_loopback());
-        all.extend(own.map(|row| Outer::of_socket(protocol, row.local.port(), Some(row.remote))));
+    for (table, protocol) in [("udp", Protocol::Udp), ("tcp", Protocol::Tcp)] {
+        for socket in ip_sockets(THIS_THREAD, table).unwrap_or_default() {
+            let is_open = protocol == Protocol::Udp || socket.state == TcpState::Established;
+            if is_open && held.contains(&socket.inode) && !socket.local_address.ip().is_loopback() {
+                all.push(Outer::of_socket(protocol, socket.local_address.port(), Some(socket.remote_address)));
+            }
+        }
     }
     all
+}
+
+/// Returns whether a process has a tun interface open.
+fn serves(pid: u32, interface: &str) -> bool {
+    let files = open_files(pid).into_iter().flatten().take(FIRST_FILES).flatten();
+    files
+        .filter(|(_, file)| matches!(file, FDTarget::Path(path) if path.ends_with("net/tun")))
+        .filter_map(|(number, _)| fs::read_to_string(format!("/proc/{pid}/fdinfo/{number}")).ok())
+        .any(|info| info.lines().any(|line| line.strip_prefix("iff:\t") == Some(interface)))
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ use netsplit_model::{
     events::{PoolerState, Source, Trouble},
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
+use netsplit_host::unix_sockets;
 
 const PERIOD: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -107,9 +108,9 @@ async fn open(target: &Target, socket: &Path, limit: Duration) -> Result<Postgre
 
 /// Finds the socket of a node's pgbouncer. `process` is any process of the node.
 pub(crate) async fn find(node: &Node, process: u32) -> Option<PathBuf> {
-    let sockets = fs::read_to_string(format!("/proc/{process}/net/unix")).ok()?;
+    let sockets = unix_sockets(process).ok()?;
     let postgres = format!(".s.PGSQL.{}", node.postgres_port);
-    let mut candidates: Vec<_> = sockets.lines().filter_map(|line| line.split_whitespace().nth(7)).collect();
+    let mut candidates: Vec<_> = sockets.iter().filter_map(|socket| socket.path.as_ref()?.to_str()).collect();
     candidates.retain(|path| path.contains("/.s.PGSQL.") && !path.ends_with(&postgres));
     candidates.sort_unstable();
     candidates.dedup();

@@ -12,6 +12,7 @@ use std::{
     sync::Arc,
 };
 
+use procfs::process::MountInfo;
 use rustix::{
     fs::{Mode, OFlags, major, minor, openat},
     mount::{MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_change, unmount},
@@ -94,14 +95,8 @@ struct Mount {
 
 /// Returns the mounts, lower ones before upper ones.
 fn parse(mountinfo: &str) -> Vec<Mount> {
-    let mount = |line: &str| {
-        let (places, kind) = line.split_once(" - ")?;
-        let mut places = places.split(' ').skip(2);
-        let (device, point) = (places.next()?, places.nth(1)?.into());
-        let is_bpffs = kind.split(' ').next() == Some("bpf");
-        Some(Mount { point, bpffs: is_bpffs.then(|| device.to_owned()) })
-    };
-    mountinfo.lines().filter_map(mount).collect()
+    let mounts = mountinfo.lines().filter_map(|line| MountInfo::from_line(line).ok());
+    mounts.map(|mount| Mount { point: mount.mount_point, bpffs: (mount.fs_type == "bpf").then_some(mount.majmin) }).collect()
 }
 
 /// Unmounts from the top, and clears each bpffs that it can then reach.

@@ -82,7 +82,7 @@ pub(super) struct Servers {
     folder: TempDir,
     pub(super) programs: PathBuf,
     /// The servers do not run as root.
-    owner: Option<find::User>,
+    owner: Option<netsplit_host::User>,
     running: Vec<Child>,
     /// Whether each pooler asks for a password.
     poolers_ask: [bool; 2],
@@ -93,7 +93,7 @@ pub(super) struct Servers {
 impl Servers {
     pub(super) fn install(programs: PathBuf) -> Self {
         let folder = tempfile::tempdir_in("/tmp").unwrap();
-        let owner = geteuid().is_root().then(|| find::user("nobody").unwrap());
+        let owner = geteuid().is_root().then(|| netsplit_host::User::of_host("nobody").unwrap());
         let new = Self {
             folder,
             programs,

@@ -214,22 +214,14 @@ pub(crate) fn is_in(places: &[Target]) -> impl Fn(&CutStatus) -> bool {
     move |cut| names.contains(&cut.target) || namespace_of(&cut.target).is_some_and(|id| ids.contains(&id))
 }
 
-/// Asks an agent what it finds out about the cluster at a target.
-pub(crate) fn discover(agent: &dyn Agent, target: &Target) -> Result<Discovered, Refused> {
-    agent.call::<Box<Discovered>>(Request::Discover(target.clone()), TO_THE_END).map(|seen| *seen)
-}
-
 /// Asks an agent what it finds out about the cluster of the chosen Patroni at a target.
-pub(crate) fn discover_chosen(
+pub(crate) fn discover(
     agent: &dyn Agent,
     target: &Target,
     choice: &PatroniChoice,
 ) -> Result<Discovered, Refused> {
-    if *choice == PatroniChoice::default() {
-        return discover(agent, target);
-    }
     agent
-        .call::<Box<Discovered>>(Request::DiscoverChosen(target.clone(), choice.clone()), TO_THE_END)
+        .call::<Box<Discovered>>(Request::Discover(target.clone(), choice.clone()), TO_THE_END)
         .map(|seen| *seen)
 }
 

@@ -21,6 +21,8 @@ use netsplit_cut::{
 use netsplit_host::{
     Following, Process, ServiceManager, check_whereabouts, identify, is_own, own_name, secrets, servers_of,
 };
+use netsplit_model::agent::CutNodes;
+use netsplit_model::agent::WhenBusy;
 use netsplit_model::{
     agent::{
         ActionRequest, Agent, Answer, HostFacts, Operation, RefusalReason, Refused, Request, StopCheck,
@@ -36,7 +38,7 @@ use netsplit_model::{
     proof::PlannedEdge,
 };
 use netsplit_observe::{ObserveError, connections, read_ids};
-use netsplit_postgres::{PATRONI, describe_machine, discover_chosen, read_machine, try_paths};
+use netsplit_postgres::{PATRONI, describe_machine, read_machine, try_paths};
 
 /// The agent of this machine.
 ///
@@ -133,13 +135,15 @@ impl Local {
     }
 
     /// Prepares a cut, and keeps it until the controller commits or abandons it. Only if it `waits` does it wait for other controllers.
-    fn prepare(&self, asked: CutRequest, waits: bool) -> Result<Answer, Refused> {
+    fn prepare(&self, asked: CutRequest, when_busy: WhenBusy) -> Result<Answer, Refused> {
         let (plan, protect) = (asked.plan.clone(), asked.protect.clone());
-        let prepared =
-            if waits { Ready::prepare(asked) } else { Ready::prepare_within(asked, Duration::ZERO) };
+        let prepared = match when_busy {
+            WhenBusy::Wait => Ready::prepare(asked),
+            WhenBusy::Refuse => Ready::prepare_within(asked, Duration::ZERO),
+        };
         let ready = match prepared {
             Ok(ready) => ready,
-            Err(error) if error.is_busy() && !waits => {
+            Err(error) if error.is_busy() && when_busy == WhenBusy::Refuse => {
                 return Err(Refused::because(RefusalReason::Busy, &error));
             }
             Err(error) => return Err(refusal(error, &plan, &protect)),
@@ -247,7 +251,7 @@ impl Local {
     }
 
     fn watch(&self, whom: Watching) -> Result<(), Refused> {
-        let watch = Watch::start_for(self.cluster()?, self.events.clone(), whom, &|| self.identity())?;
+        let watch = Watch::start(self.cluster()?, self.events.clone(), whom, &|| self.identity())?;
         *lock(&self.watch) = Some(watch);
         if netsplit_host::pod::is_in_pod() { Ok(()) } else { self.watch_cuts() }
     }
@@ -359,13 +363,10 @@ impl Local {
             }
             Request::TryPaths { machine, attempts } => try_paths(&machine, &attempts).map(Answer::Tried),
             Request::Locate(nodes) => Ok(Answer::Misplaced(check_whereabouts(&nodes).err())),
-            Request::Discover(target) => {
-                Ok(Answer::Discovered(Box::new(discover_for(self.cluster().ok(), &target)?)))
+            Request::Discover(target, choice) => {
+                Ok(Answer::Discovered(Box::new(discover_for(self.cluster().ok(), &target, &choice)?)))
             }
             Request::DiscoverMachine(target) => Ok(Answer::FoundMachine(Box::new(describe_machine(&target)))),
-            Request::DiscoverChosen(target, choice) => {
-                Ok(Answer::Discovered(Box::new(discover_chosen(&target, &choice)?)))
-            }
             _ => {
                 Err(Refused::of(RefusalReason::Request, "this version does not know the request".to_owned()))
             }
@@ -383,8 +384,7 @@ impl Local {
                 let found = found.map_err(|error| Refused::because(RefusalReason::Namespace, &error))?;
                 return Ok(Answer::Namespace(found));
             }
-            Request::Prepare(asked) => return self.prepare(*asked, true),
-            Request::PrepareIfFree(asked) => return self.prepare(*asked, false),
+            Request::Prepare(asked, when_busy) => return self.prepare(*asked, when_busy),
             Request::Arm { cut, at } => self.arm(cut, at)?,
             Request::Commit(id) => return self.commit(&id),
             Request::Abandon(id) => drop(lock(&self.ready).remove(&id)),
@@ -413,8 +413,8 @@ impl Local {
             Request::Status => return Ok(Answer::Parts(cut::status()?)),
             Request::Traffic => return Ok(Answer::Traffic(cut::traffic()?)),
             Request::OtherHosts(places) => return Ok(Answer::OtherHosts(cut::other_hosts(&places)?)),
-            Request::Revert(id) => return self.revert_and_report(&id),
-            Request::RevertOn { cut, targets } => {
+            Request::Revert(id, CutNodes::All) => return self.revert_and_report(&id),
+            Request::Revert(cut, CutNodes::At(targets)) => {
                 return Ok(Answer::Parts(cut::revert_on(&cut, &targets)?));
             }
             Request::RevertAll { every_host } => {

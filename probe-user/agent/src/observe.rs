@@ -25,11 +25,7 @@ pub struct Watch(Watcher, #[expect(dead_code, reason = "it works until it is dro
 
 impl Watch {
     /// Starts every observer for which the inventory has data, and the client if it is to write.
-    pub fn start(inventory: &Inventory, sink: EventSink, watching: Watching) -> Result<Self, ObserveError> {
-        Self::start_for(inventory, sink, watching, &|| None)
-    }
-
-    pub(crate) fn start_for(
+    pub fn start(
         inventory: &Inventory,
         sink: EventSink,
         watching: Watching,

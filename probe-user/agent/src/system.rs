@@ -1,7 +1,7 @@
 //! Chooses the code for a cluster's kind of system.
 
 use netsplit_model::{
-    agent::{Discovered, Refused},
+    agent::{Discovered, PatroniChoice, Refused},
     cluster::{Inventory, Target},
     system::SystemKind,
 };
@@ -16,9 +16,15 @@ pub(crate) fn observed(cluster: &Inventory) -> Box<dyn Observed + '_> {
 }
 
 /// Looks for PostgreSQL and Patroni on a machine. If a file describes the system, only the machine's addresses are needed.
-pub(crate) fn discover_for(cluster: Option<&Inventory>, target: &Target) -> Result<Discovered, Refused> {
+pub(crate) fn discover_for(
+    cluster: Option<&Inventory>,
+    target: &Target,
+    choice: &PatroniChoice,
+) -> Result<Discovered, Refused> {
     match cluster.map(Inventory::kind) {
-        Some(SystemKind::Postgres | SystemKind::Commands) => Ok(discover_machine(target)),
-        _ => Ok(discover(target)?),
+        Some(SystemKind::Postgres | SystemKind::Commands) if *choice == PatroniChoice::default() => {
+            Ok(discover_machine(target))
+        }
+        _ => discover(target, choice),
     }
 }

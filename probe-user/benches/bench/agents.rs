@@ -26,6 +26,8 @@ use crate::{
     report::{Better, Goal, Measurement, Row},
     statistics::median,
 };
+use netsplit_model::agent::CutNodes;
+use netsplit_model::agent::WhenBusy;
 
 const METHOD: &str = "Each host is an agent in network, mount and process namespaces of its own on this machine, started by the \
 real code with a stand-in for ssh. The spread is from the last moment at which a kernel used the old rules to the first at which all used \
@@ -159,8 +161,9 @@ pub(crate) fn control(hosts: usize, quick: bool) -> Result<String, Failure> {
         let mut request: CutRequest = harness::request(Target::Local, Vec::new());
         request.plan.nodes = names.iter().map(node).collect();
         let (worked, began) = (processor_time(), Instant::now());
-        let id: CutId =
-            fleet.call(agent::Request::Prepare(Box::new(request)), TO_THE_END).explain("prepare")?;
+        let id: CutId = fleet
+            .call(agent::Request::Prepare(Box::new(request), WhenBusy::Wait), TO_THE_END)
+            .explain("prepare")?;
         prepare.push(milliseconds(began.elapsed()));
         let began = Instant::now();
         let cut: Cut = fleet.call(agent::Request::Commit(id), TO_THE_END).explain("commit")?;
@@ -168,7 +171,8 @@ pub(crate) fn control(hosts: usize, quick: bool) -> Result<String, Failure> {
         work.push(milliseconds(processor_time().saturating_sub(worked)));
         spread.extend(microseconds(cut.within_us()));
         clock_error.extend(microseconds(cut.clock_error_us));
-        let _: Vec<CutStatus> = fleet.call(agent::Request::Revert(cut.id), TO_THE_END).explain("revert")?;
+        let _: Vec<CutStatus> =
+            fleet.call(agent::Request::Revert(cut.id, CutNodes::All), TO_THE_END).explain("revert")?;
     }
     let samples = [
         ("connect, ms", connect),

@@ -115,7 +115,7 @@ fn rounds(lab: &Lab, writes: &Writes) -> Result<[Windows; 3], Failure> {
     let folder = tempfile::tempdir().explain("a folder for the records")?;
     let start = |name: String, watching| {
         let recorder = Recorder::create(&folder.path().join(name)).explain("the record")?;
-        let watch = Watch::start(cluster, recorder.sink(), watching).explain("the observers")?;
+        let watch = Watch::start(cluster, recorder.sink(), watching, &|| None).explain("the observers")?;
         watch.ready(PATIENCE).explain("the observers")?;
         Ok::<_, Failure>((recorder, watch))
     };

@@ -17,6 +17,7 @@ use crate::{
     backend::{CounterValues, ENFORCERS, Meter},
     cut::{CutError, parts_of, try_watch_enforcement, with_names_checked},
 };
+use netsplit_host::ephemeral_ports;
 use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
@@ -26,7 +27,6 @@ use netsplit_model::{
     policy::{PlannedRule, part_of},
     traffic::{PeerHits, RuleTraffic},
 };
-use netsplit_host::ephemeral_ports;
 
 /// How often counters are read.
 const GLANCE: Duration = Duration::from_millis(50);
@@ -149,7 +149,8 @@ struct RuleView {
 
 impl NodeView {
     fn new(meter: Box<dyn Meter>) -> Self {
-        let has_own_ports = ephemeral_ports().is_some_and(|ports| *ports.end() < PlannedRule::FIRST_OBSERVER_PORT);
+        let has_own_ports =
+            ephemeral_ports().is_some_and(|ports| *ports.end() < PlannedRule::FIRST_OBSERVER_PORT);
         Self {
             rules: meter.record().rules.iter().map(|_| RuleView::default()).collect(),
             meter,

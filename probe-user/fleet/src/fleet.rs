@@ -38,6 +38,7 @@ use super::{
     kubernetes::{Announcer, ApiWatch, PodLogs, SeenAddresses, inspect_logs, look_up},
     members::{FleetMember, FleetMembers},
 };
+use netsplit_model::agent::CutNodes;
 
 /// The agents of several hosts.
 pub struct Fleet {
@@ -488,16 +489,13 @@ impl Agent for Fleet {
                 self.members.of(&node.target)?.agent.ask(request, stop)
             }
             Request::Identify(ref target)
-            | Request::Discover(ref target)
             | Request::DiscoverMachine(ref target)
-            | Request::DiscoverChosen(ref target, _) => self.members.of(target)?.agent.ask(request, stop),
+            | Request::Discover(ref target, _) => self.members.of(target)?.agent.ask(request, stop),
             Request::ReadMachine { ref machine, .. } | Request::TryPaths { ref machine, .. } => {
                 self.members.of(&machine.transport)?.agent.ask(request, stop)
             }
             Request::Locate(nodes) => self.members.locate(&nodes).map(Answer::Misplaced),
-            Request::Prepare(asked) | Request::PrepareIfFree(asked) => {
-                self.cuts.prepare(&asked).map(Answer::Prepared)
-            }
+            Request::Prepare(asked, _) => self.cuts.prepare(&asked).map(Answer::Prepared),
             Request::Commit(id) => self.cuts.commit(&id).map(Answer::Cut),
             Request::Arm { .. } => Err(Refused::of(
                 RefusalReason::Request,
@@ -515,9 +513,9 @@ impl Agent for Fleet {
                 self.members.note(&cut, probes);
                 Ok(Answer::Done)
             }
-            Request::Revert(id) => self.cuts.revert(&id).map(Answer::Parts),
+            Request::Revert(id, CutNodes::All) => self.cuts.revert(&id).map(Answer::Parts),
             Request::RevertAll { .. }
-            | Request::RevertOn { .. }
+            | Request::Revert(_, CutNodes::At(_))
             | Request::LeftBehind { .. }
             | Request::EndMaintenance
             | Request::KillAgent(_)

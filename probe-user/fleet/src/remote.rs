@@ -29,6 +29,7 @@ use super::{
 use absence::Absence;
 use cuts::HostCut;
 use fencing::Fence;
+use netsplit_model::agent::CutNodes;
 use netsplit_model::cluster::Server;
 use netsplit_model::{
     agent::{Agent, Answer, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching},
@@ -302,16 +303,12 @@ impl Agent for Remote {
             }
             Request::PutBack => return Ok(Answer::PutBack(connection.put_back())),
             Request::Undo { script, .. } => return connection.undo_script(script).map(Answer::PutBack),
-            Request::Revert(id) => return connection.revert(id).map(Answer::Parts),
+            Request::Revert(id, CutNodes::All) => return connection.revert(id).map(Answer::Parts),
             _ => {}
         }
         let needs_an_agent = matches!(
             request,
-            Request::RevertAll { .. }
-                | Request::Status
-                | Request::Act(_)
-                | Request::Prepare(_)
-                | Request::PrepareIfFree(_)
+            Request::RevertAll { .. } | Request::Status | Request::Act(_) | Request::Prepare(..)
         );
         if needs_an_agent {
             connection.find_again(false)?;

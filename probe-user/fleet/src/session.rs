@@ -306,13 +306,9 @@ impl Agent for Session {
         let removes_agent = matches!(request, Request::RevertAll { .. });
         let needs_privileges = matches!(
             request,
-            Request::Prepare(_)
-                | Request::PrepareIfFree(_)
-                | Request::Revert(_)
-                | Request::Reserve(_)
-                | Request::Status
+            Request::Prepare(..) | Request::Revert(..) | Request::Reserve(_) | Request::Status
         );
-        let may_need_privileges = matches!(request, Request::Discover(_));
+        let may_need_privileges = matches!(request, Request::Discover(..));
         if (removes_agent || needs_privileges)
             && let Some(lacks) = self.lacks()
         {

@@ -2,13 +2,13 @@
 
 use std::{fs, os::unix::fs::MetadataExt, path::Path, process::Command, time::Duration};
 
+use crate::User;
 use crate::{Program, path_on};
 use netsplit_model::{
     causes::in_a_line,
     cluster::Target,
     policy::{Found, narrow::ProcessBy},
 };
-use crate::User;
 
 const CGROUPS: &str = "/sys/fs/cgroup";
 

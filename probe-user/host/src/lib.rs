@@ -60,7 +60,10 @@ pub use privilege::{
     POD_PRIVILEGE_FIX, PRIVILEGE_FIX, drop_unneeded_capabilities, is_in_user_namespace, missing_capabilities,
     missing_for_ebpf, privilege_fix,
 };
-pub use proc_files::{THIS_THREAD, ephemeral_ports, ip_sockets, open_file, open_files, read_proc, read_proc_of_machine, unix_sockets};
+pub use proc_files::{
+    THIS_THREAD, ephemeral_ports, ip_sockets, open_file, open_files, read_proc, read_proc_of_machine,
+    unix_sockets,
+};
 pub use process::{Paused, Process, ProcessError};
 pub use program::{Program, ProgramError, helper, start_helpers_from};
 pub use resolver::lookup_host;
@@ -69,8 +72,8 @@ pub use services::{Kubelet, ServiceManager, Systemd, manager_of, reboot_soon};
 pub use shell::OF_ONE_NODE;
 pub use shell::{EXIT, Shell};
 pub use stat::{
-    arguments, begin_of, environment_of, file_name, status_of, is_runnable, is_stopped, parent_of, pids,
-    pids_since,
+    arguments, begin_of, environment_of, file_name, is_runnable, is_stopped, parent_of, pids, pids_since,
+    status_of,
 };
 pub use stat::{descendants_of, file_of};
 pub use threads::{block_on, on_own_thread};

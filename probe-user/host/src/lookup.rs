@@ -1,9 +1,6 @@
 //! Answers the questions that a policy has to a target of this host.
 
-use std::{
-    fs,
-    net::{IpAddr, Ipv4Addr},
-};
+use std::net::IpAddr;
 
 use procfs::net::RouteEntries;
 use rtnetlink::{
@@ -14,6 +11,7 @@ use rtnetlink::{
     },
 };
 
+use crate::{THIS_THREAD, read_proc};
 use crate::{
     identify::identify,
     namespace_of,
@@ -26,7 +24,6 @@ use netsplit_model::{
     cluster::Target,
     policy::{Found, Lookup},
 };
-use crate::{THIS_THREAD, read_proc};
 
 /// Returns the answer, or why there is none.
 pub fn look_up(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
@@ -92,7 +89,9 @@ fn addresses(target: &Target, is_wanted: fn(AddressScope) -> bool) -> Vec<(u32, 
 
 /// Returns the gateways of the default routes for IPv4.
 fn gateways() -> Vec<IpAddr> {
-    let Ok(RouteEntries(mut routes)) = read_proc(format_args!("{THIS_THREAD}/net/route")) else { return Vec::new() };
+    let Ok(RouteEntries(mut routes)) = read_proc(format_args!("{THIS_THREAD}/net/route")) else {
+        return Vec::new();
+    };
     routes.retain(|route| route.destination.is_unspecified() && !route.gateway.is_unspecified());
     routes.iter().map(|route| route.gateway.into()).collect()
 }

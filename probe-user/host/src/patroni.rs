@@ -107,7 +107,6 @@ fn is_for_the_store(variable: &OsStr) -> bool {
     FOR_THE_STORE.iter().any(|start| variable.as_bytes().starts_with(start.as_bytes()))
 }
 
-
 /// Returns the path of `patronictl` and Patroni's configuration file, by Patroni's command line.
 fn programs(arguments: &[String]) -> (PathBuf, Option<&String>) {
     let name = |word: &String| {

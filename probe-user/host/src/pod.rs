@@ -22,8 +22,8 @@ use rustix::{
 
 pub use crate::in_pod::{Entered, entered, is_in_pod};
 use crate::{
-    Process, arguments, call_this_host, environment_of, status_of, in_pod::IN_POD, parent_of, pids,
-    process::is_server,
+    Process, arguments, call_this_host, environment_of, in_pod::IN_POD, parent_of, pids, process::is_server,
+    status_of,
 };
 use netsplit_model::{
     clock::wait_for,

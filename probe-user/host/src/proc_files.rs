@@ -1,13 +1,6 @@
 //! Reads the files of `/proc` (`proc(5)`). The crate `procfs` parses them.
 
-use std::{
-    fmt::Display,
-    fs, io,
-    net::SocketAddr,
-    ops::RangeInclusive,
-    os::fd::RawFd,
-    path::PathBuf,
-};
+use std::{fmt::Display, fs, io, net::SocketAddr, ops::RangeInclusive, os::fd::RawFd, path::PathBuf};
 
 use procfs::{
     FromRead, FromReadSI,

@@ -21,7 +21,7 @@ use crate::{
     namespace_file, namespace_id, namespace_of_process, path_on,
     patroni_config::PatroniConfig,
     pgbouncer, pids,
-    stat::{arguments, begin_of, file_name, status_of, is_stopped, parent_of},
+    stat::{arguments, begin_of, file_name, is_stopped, parent_of, status_of},
 };
 use netsplit_model::{
     agent::NamespaceId,

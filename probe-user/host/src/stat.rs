@@ -8,7 +8,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use procfs::{LoadAverage, process::{Stat, Status}};
+use procfs::{
+    LoadAverage,
+    process::{Stat, Status},
+};
 
 use crate::read_proc;
 

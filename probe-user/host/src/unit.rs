@@ -12,7 +12,8 @@ pub fn unit_of(pid: u32) -> Option<String> {
 
 /// Returns the service that these control groups belong to (`proc_pid_cgroup(5)`).
 fn unit_in(ProcessCGroups(groups): &ProcessCGroups) -> Option<&str> {
-    let mut of_systemd = groups.iter().filter(|group| group.hierarchy == 0 || group.controllers == ["name=systemd"]);
+    let mut of_systemd =
+        groups.iter().filter(|group| group.hierarchy == 0 || group.controllers == ["name=systemd"]);
     of_systemd.find_map(|group| group.pathname.rsplit('/').find(|name| name.ends_with(".service")))
 }
 

@@ -1,15 +1,7 @@
 //! The user of an operator's command, and the container that the command runs in.
 
 use std::sync::Arc;
-use std::{
-    collections::BTreeMap,
-    fs::{self, File},
-    io,
-    os::fd::AsFd,
-    path::PathBuf,
-    process::Command,
-    sync::Mutex,
-};
+use std::{collections::BTreeMap, fs::File, io, os::fd::AsFd, path::PathBuf, process::Command, sync::Mutex};
 
 use rustix::{
     process::{Gid, Uid, geteuid},
@@ -76,7 +68,10 @@ impl Identity {
         let account = match user {
             Some(user) => {
                 let all = User::all_in(format!("/proc/{pid}/root/etc/passwd").as_ref());
-                all.into_iter().find(|listed| listed.name == user).map(Account::from).ok_or_else(|| no_user(user))?
+                all.into_iter()
+                    .find(|listed| listed.name == user)
+                    .map(Account::from)
+                    .ok_or_else(|| no_user(user))?
             }
             None => Account::of_process(pid).ok_or_else(|| NoResult::NoPlace(format!("{name} has ended")))?,
         };
@@ -178,8 +173,12 @@ impl Account {
             return Ok(known.clone());
         }
         let mut account = Self::from(User::of_host(user).ok_or_else(|| no_user(user))?);
-        let groups = Command::new("id").args(["-G", user]).output().map(|output| output.stdout).unwrap_or_default();
-        account.groups = String::from_utf8_lossy(&groups).split_whitespace().filter_map(|group| group.parse().ok()).collect();
+        let groups =
+            Command::new("id").args(["-G", user]).output().map(|output| output.stdout).unwrap_or_default();
+        account.groups = String::from_utf8_lossy(&groups)
+            .split_whitespace()
+            .filter_map(|group| group.parse().ok())
+            .collect();
         lock(&ACCOUNTS).insert(user.to_owned(), account.clone());
         Ok(account)
     }
@@ -191,7 +190,6 @@ impl Account {
 }
 
 impl From<User> for Account {
-
     fn from(user: User) -> Self {
         Self { uid: user.uid, gid: user.gid, groups: Vec::new(), login: Some((user.name, user.home)) }
     }

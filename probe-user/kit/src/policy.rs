@@ -138,7 +138,9 @@ impl Policy {
 /// Finds the program that holds packets back.
 fn program() -> Result<PathBuf, Error> {
     let (found, why) = match env::var_os("NETSPLIT_PROGRAM") {
-        Some(file) => (Some(PathBuf::from(file)).filter(|file| file.is_file()), "NETSPLIT_PROGRAM names no file"),
+        Some(file) => {
+            (Some(PathBuf::from(file)).filter(|file| file.is_file()), "NETSPLIT_PROGRAM names no file")
+        }
         None => (which::which("netsplit").ok(), "it is not in PATH"),
     };
     found.and_then(|file| path::absolute(file).ok()).ok_or_else(|| {

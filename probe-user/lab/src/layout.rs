@@ -126,36 +126,36 @@ impl Layout {
         self.root().join(machine)
     }
 
-    pub fn home(&self, host: LabMachine) -> PathBuf {
-        self.folder(host.name())
+    pub fn home(&self, host: Machine) -> PathBuf {
+        self.folder(host.name)
     }
 
-    pub fn data_dir(&self, host: LabMachine) -> PathBuf {
-        self.on(host.into()).data_dir()
+    pub fn data_dir(&self, host: Machine) -> PathBuf {
+        self.on(host).data_dir()
     }
 
-    pub fn socket_dir(&self, host: LabMachine) -> PathBuf {
-        self.on(host.into()).socket_dir()
+    pub fn socket_dir(&self, host: Machine) -> PathBuf {
+        self.on(host).socket_dir()
     }
 
-    pub fn log(&self, host: LabMachine, daemon: &str) -> PathBuf {
-        self.on(host.into()).log(daemon)
+    pub fn log(&self, host: Machine, daemon: &str) -> PathBuf {
+        self.on(host).log(daemon)
     }
 
-    pub fn pid_file(&self, host: LabMachine, daemon: &str) -> PathBuf {
-        self.on(host.into()).pid_file(daemon)
+    pub fn pid_file(&self, host: Machine, daemon: &str) -> PathBuf {
+        self.on(host).pid_file(daemon)
     }
 
     pub fn haproxy_socket(&self) -> PathBuf {
-        self.on(LabMachine::Ha.into()).haproxy_socket()
+        self.on(Machine::HA).haproxy_socket()
     }
 
     pub(crate) fn on(&self, machine: Machine) -> Place {
         Place { home: self.folder(machine.name), target: self.namespace(machine.name) }
     }
 
-    pub fn target(&self, host: LabMachine) -> Target {
-        self.namespace(host.name())
+    pub fn target(&self, host: Machine) -> Target {
+        self.namespace(host.name)
     }
 
     /// Returns the network namespace with the bridge.
@@ -165,7 +165,7 @@ impl Layout {
 
     /// Returns the namespaces of Patroni's lab with three nodes.
     pub fn targets(&self) -> Vec<Target> {
-        self.targets_of(&LabMachine::ALL.map(Into::into))
+        self.targets_of(&Machine::USUAL)
     }
 
     /// Returns the namespaces of a lab with these machines.
@@ -232,13 +232,38 @@ impl Place {
 
 /// A machine of any lab: a network namespace with an address of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Machine {
+pub struct Machine {
     pub name: &'static str,
     pub address: Ipv4Addr,
 }
 
 impl Machine {
+    pub const PG1: Self = Self::at("pg1", 11);
+    pub const PG2: Self = Self::at("pg2", 12);
+    pub const PG3: Self = Self::at("pg3", 13);
+    /// Runs etcd, if that has one member.
+    pub const DCS: Self = Self::at("dcs", 20);
+    /// Runs `HAProxy`.
+    pub const HA: Self = Self::at("ha", 30);
+    /// Runs the observers and the clients.
+    pub const MON: Self = Self { name: "mon", address: netsplit_model::cluster::lab_setting::CLIENT_ADDRESS };
     pub(crate) const DNS: Self = Self { name: DNS_MACHINE.0, address: DNS_MACHINE.1 };
+
+    /// The nodes of Patroni's lab, unless its settings ask for others.
+    pub const POSTGRES: [Self; 3] = [Self::PG1, Self::PG2, Self::PG3];
+
+    /// All machines of that lab.
+    pub const USUAL: [Self; 6] = [Self::PG1, Self::PG2, Self::PG3, Self::DCS, Self::HA, Self::MON];
+
+    /// The lab's network. It exists only in the lab's namespaces, so two labs can both have it.
+    pub(crate) const NETWORK: &'static str = "10.88.0.0/24";
+
+    pub(crate) const PREFIX: u8 = 24;
+
+    /// `last` is the last byte of its address.
+    const fn at(name: &'static str, last: u8) -> Self {
+        Self { name, address: Ipv4Addr::new(10, 88, 0, last) }
+    }
 
     /// Returns the nodes of a system's lab.
     pub(crate) fn nodes(count: u8) -> impl Iterator<Item = Self> {
@@ -266,20 +291,20 @@ impl Machine {
     }
 
     fn numbered(names: &'static [&'static str], first: u8) -> impl Iterator<Item = Self> {
-        names.iter().zip(first..).map(|(name, last)| Self { name, address: Ipv4Addr::new(10, 88, 0, last) })
+        names.iter().zip(first..).map(|(name, last)| Self::at(name, last))
     }
 
     /// Returns every machine that a lab can have.
     pub(crate) fn possible() -> Vec<Self> {
         let servers = Self::postgres().chain(Self::nodes(u8::MAX)).chain(Self::stores());
         servers
-            .chain([LabMachine::Ha.into(), LabMachine::Mon.into(), Self::DNS])
+            .chain([Machine::HA, Machine::MON, Self::DNS])
             .chain(Self::proxies())
             .chain(Self::client_hosts())
             .collect()
     }
 
-    pub(crate) fn named(name: &str) -> Option<Self> {
+    pub fn named(name: &str) -> Option<Self> {
         Self::possible().into_iter().find(|machine| machine.name == name)
     }
 }
@@ -290,77 +315,6 @@ impl fmt::Display for Machine {
     }
 }
 
-impl From<LabMachine> for Machine {
-    fn from(machine: LabMachine) -> Self {
-        Self { name: machine.name(), address: machine.address() }
-    }
-}
-
-/// A machine of Patroni's lab: a network namespace with an address of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, clap::ValueEnum)]
-pub enum LabMachine {
-    /// The first PostgreSQL node.
-    Pg1,
-    /// The second PostgreSQL node.
-    Pg2,
-    /// The third PostgreSQL node.
-    Pg3,
-    /// The distributed configuration store: etcd, when it has one member.
-    Dcs,
-    /// The load balancer: `HAProxy`.
-    Ha,
-    /// Where the outside view is taken from.
-    Mon,
-}
-
-impl LabMachine {
-    /// The nodes that run PostgreSQL under Patroni.
-    pub const POSTGRES: [Self; 3] = [Self::Pg1, Self::Pg2, Self::Pg3];
-
-    pub const ALL: [Self; 6] = [Self::Pg1, Self::Pg2, Self::Pg3, Self::Dcs, Self::Ha, Self::Mon];
-
-    /// Returns its name, such as `pg1`, which is also the name of the Patroni member.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Pg1 => "pg1",
-            Self::Pg2 => "pg2",
-            Self::Pg3 => "pg3",
-            Self::Dcs => "dcs",
-            Self::Ha => "ha",
-            Self::Mon => "mon",
-        }
-    }
-
-    /// Returns its address on the lab's only network, [`Self::NETWORK`].
-    pub fn address(self) -> Ipv4Addr {
-        let last = match self {
-            Self::Pg1 => 11,
-            Self::Pg2 => 12,
-            Self::Pg3 => 13,
-            Self::Dcs => 20,
-            Self::Ha => 30,
-            Self::Mon => return netsplit_model::cluster::lab_setting::CLIENT_ADDRESS,
-        };
-        Ipv4Addr::new(10, 88, 0, last)
-    }
-
-    /// The lab's network. It exists only in the lab's namespaces, so two labs can both have it.
-    pub const NETWORK: &'static str = "10.88.0.0/24";
-
-    pub(super) const PREFIX: u8 = 24;
-
-    /// Returns the machine with this name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|host| host.name() == name)
-    }
-}
-
-impl fmt::Display for LabMachine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -368,7 +322,7 @@ mod tests {
     #[test]
     fn the_default_lab_has_the_short_names() {
         let layout = Layout::of(&LabName::default());
-        assert_eq!(layout.target(LabMachine::Pg1).to_string(), "netns:netsplit-pg1");
+        assert_eq!(layout.target(Machine::PG1).to_string(), "netns:netsplit-pg1");
         assert_eq!(layout.switch().to_string(), "netns:netsplit-sw");
         assert_eq!(layout.inventory(), Path::new("/var/lib/netsplit/lab/default/inventory.toml"));
     }
@@ -378,7 +332,7 @@ mod tests {
         let layout = Layout::of(&"n".repeat(32).parse().unwrap());
         // PostgreSQL adds `.lock` to its socket's name; HAProxy binds to a temporary name first.
         for socket in [
-            layout.socket_dir(LabMachine::Pg1).join(".s.PGSQL.5432.lock"),
+            layout.socket_dir(Machine::PG1).join(".s.PGSQL.5432.lock"),
             layout.haproxy_socket().with_extension("sock.12345678.tmp"),
         ] {
             assert!(socket.as_os_str().len() < 107, "{}", socket.display());

@@ -28,7 +28,7 @@ mod status;
 mod system;
 
 pub use error::LabError;
-pub use layout::{LabMachine, LabName, Layout};
+pub use layout::{LabName, Layout, Machine};
 pub use lifecycle::{Lab, Occupied, choose, list};
 pub use netsplit_setup as setup;
 pub use options::{EtcdMembers, LabProgress, Options, StartupStage};

@@ -15,8 +15,7 @@ use rustix::{
 };
 
 use super::{
-    LabError, LabMachine, LabName, Layout, Options, layout::Machine, patroni, processes, remove,
-    system::SystemLab,
+    LabError, LabName, Layout, Options, layout::Machine, patroni, processes, remove, system::SystemLab,
 };
 use netsplit_agent::host::within;
 use netsplit_model::cluster::{Inventory, InventoryFile, Target};
@@ -127,7 +126,7 @@ fn whole(layout: &Layout) -> Result<(), LabError> {
 pub(crate) fn machines(layout: &Layout) -> Vec<Machine> {
     let mut all = Machine::possible();
     if layout.root().is_dir() {
-        all.retain(|it| *it == LabMachine::Mon.into() || layout.folder(it.name).is_dir());
+        all.retain(|it| *it == Machine::MON || layout.folder(it.name).is_dir());
     }
     all
 }
@@ -206,7 +205,7 @@ impl Lab {
         };
         match self.of_system() {
             Some(system) => Ok(system.command(found, program, args)),
-            None => self.command_on(*found, program, args),
+            None => self.command(*found, program, args),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use super::{LabError, LabMachine, Layout, layout::Machine};
+use super::{LabError, Layout, layout::Machine};
 use netsplit_model::cluster::Target;
 
 /// The interface of each machine.
@@ -25,7 +25,7 @@ pub(super) fn create(layout: &Layout, machines: &[Machine]) -> Result<(), LabErr
         let (machine, port) = (layout.namespace(host), format!("v-{host}"));
         let link = [
             format!("link add {INTERFACE} type veth peer name {port} netns {}", name(&switch)),
-            format!("address add {address}/{} dev {INTERFACE}", LabMachine::PREFIX),
+            format!("address add {address}/{} dev {INTERFACE}", Machine::PREFIX),
             format!("link set {INTERFACE} up"),
             "link set lo up".to_owned(),
         ];

@@ -15,9 +15,9 @@ use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
 use super::{LabError, network};
 use netsplit_agent::host::{is_stopped, namespace_id, namespace_of_process, pids};
+use netsplit_host::arguments;
 use netsplit_model::clock::wait_until;
 use netsplit_model::{agent::NamespaceId, cluster::Target};
-use netsplit_host::arguments;
 
 /// The exit status of a child, once it has ended.
 pub(crate) type Exit = Arc<OnceLock<ExitStatus>>;

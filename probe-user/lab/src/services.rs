@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use super::{Lab, LabMachine, LabName, Options, layout::Machine, lifecycle::machines, patroni::Shape};
+use super::{Lab, LabName, Options, layout::Machine, lifecycle::machines, patroni::Shape};
 use netsplit_agent::ServiceManager;
 use netsplit_model::{
     causes::Failure,
@@ -80,11 +80,11 @@ impl ServiceManager for LabServices {
         }
         let host = self.of_patroni(node)?;
         Ok(match server {
-            Server::Postgres | Server::Patroni => lab.start_only_patroni_on(host),
-            Server::PGBOUNCER => lab.start_pgbouncer_on(host),
-            Server::KEEPALIVED => lab.start_keepalived_on(host),
-            Server::Etcd => lab.start_etcd_on(host),
-            Server::Haproxy => lab.start_haproxy_on(host),
+            Server::Postgres | Server::Patroni => lab.start_only_patroni(host),
+            Server::PGBOUNCER => lab.start_pgbouncer(host),
+            Server::KEEPALIVED => lab.start_keepalived(host),
+            Server::Etcd => lab.start_etcd(host),
+            Server::Haproxy => lab.start_haproxy(host),
             Server::Named(name) => return Err(format!("the lab `{}` has no server `{name}`", self.0).into()),
         }?)
     }
@@ -105,7 +105,7 @@ impl ServiceManager for LabServices {
         let arguments: Vec<OsString> = arguments.iter().map(OsString::from).collect();
         let lab = Lab::open(&self.0)?;
         // Each site of a pair has its own configuration.
-        let host = if lab.inventory().is_pair() { &node.name } else { LabMachine::Mon.name() };
+        let host = if lab.inventory().is_pair() { &node.name } else { Machine::MON.name };
         Ok(lab.command_for(host, "patronictl".as_ref(), &arguments)?)
     }
 
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn scenarios_and_the_lab_mean_the_same_machines() {
-        assert_eq!(Server::Etcd.own_machine(), Some(LabMachine::Dcs.name()));
-        assert_eq!(Server::Haproxy.own_machine(), Some(LabMachine::Ha.name()));
+        assert_eq!(Server::Etcd.own_machine(), Some(Machine::DCS.name));
+        assert_eq!(Server::Haproxy.own_machine(), Some(Machine::HA.name));
     }
 }

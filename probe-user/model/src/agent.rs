@@ -135,14 +135,10 @@ pub enum Request {
     Locate(Vec<Node>),
     /// Identify a target's network namespace. Answer: its [`NamespaceId`]. Refused if it does not exist.
     Identify(Target),
-    /// Describe the cluster as the Patroni at this target knows it, and the target's `HAProxy`. Answer: [`Discovered`].
-    Discover(Target),
-    /// The same for one of several Patronis at this target. Answer: [`Discovered`].
-    DiscoverChosen(Target, PatroniChoice),
+    /// Describe the cluster as the chosen Patroni at this target knows it, and the target's `HAProxy`. Answer: [`Discovered`].
+    Discover(Target, PatroniChoice),
     /// Prepare a cut on all its nodes, without an effect on packets yet. Answer: its [`CutId`].
-    Prepare(Box<cut::CutRequest>),
-    /// Do the same, but refuse at once with [`RefusalReason::Busy`] while another controller changes the host's cuts.
-    PrepareIfFree(Box<cut::CutRequest>),
+    Prepare(Box<cut::CutRequest>, WhenBusy),
     /// Make the kernel put a prepared cut in force by itself at a moment, on all nodes or none. Answered before that moment;
     /// refused if it has passed. A cut on several hosts starts on all of them at once this way.
     Arm {
@@ -177,13 +173,7 @@ pub enum Request {
     OtherHosts(Vec<Target>),
     /// End a cut. The end on each node is also sent as an event, unless the lease had ended the cut before. Answer: the cut's status on each
     /// node, with the last counters.
-    Revert(CutId),
-    /// End a cut on some of its nodes only. Answer: its status on each of them, with the last counters.
-    RevertOn {
-        cut: CutId,
-        /// The nodes' targets, as [`Request::Status`] names them.
-        targets: Vec<Target>,
-    },
+    Revert(CutId, CutNodes),
     /// Remove everything that netsplit created on the host. Answer: [`Removed`].
     RevertAll {
         /// Whether the other hosts that share its kernel lose their cuts, too.
@@ -253,6 +243,22 @@ pub enum Request {
     DiscoverMachine(Target),
     /// Read from the kernel whom the rules of all cuts have hit. Answer: their tables.
     Traffic,
+}
+
+/// What an agent does while another controller changes the host's cuts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WhenBusy {
+    Wait,
+    /// Refuse at once, with [`RefusalReason::Busy`].
+    Refuse,
+}
+
+/// The nodes on which a cut ends.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CutNodes {
+    All,
+    /// Those at these targets, as [`Request::Status`] names them. The cut stays in force on its other nodes, and no event is sent.
+    At(Vec<Target>),
 }
 
 /// What an agent answers. Each [`Request`] names the type of its answer; it is `Done` if the request names none.

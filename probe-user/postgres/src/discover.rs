@@ -50,13 +50,9 @@ use virtual_address::{HostAddresses, MovableAddresses};
 /// How long Patroni may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Describes the cluster as the only Patroni at this target knows it, and the target's `HAProxy`.
-pub fn discover(target: &Target) -> Result<Discovered, Refused> {
-    discover_chosen(target, &PatroniChoice::default())
-}
-
-/// Does the same for the Patroni that fits a choice. If none does, or several do, describes only the machine.
-pub fn discover_chosen(target: &Target, choice: &PatroniChoice) -> Result<Discovered, Refused> {
+/// Describes the cluster as the Patroni at this target knows it, and the target's `HAProxy`. If no Patroni fits the choice, or several do,
+/// describes only the machine.
+pub fn discover(target: &Target, choice: &PatroniChoice) -> Result<Discovered, Refused> {
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let mut node = Node::new(&host, target.clone(), IpAddr::from([127, 0, 0, 1]));
     let mut found = Discovery::default();

@@ -19,7 +19,7 @@ mod tests_of_moves;
 pub use access::probe_client;
 pub use act::{PATRONI, end_maintenance_of_run};
 pub use discover::machine::describe_machine;
-pub use discover::{discover, discover_chosen, discover_machine};
+pub use discover::{discover, discover_machine};
 pub use examine::judge_log;
 pub use observe::{
     patroni::log::{LogEntries, ServerLogs},

@@ -225,7 +225,7 @@ mod tests {
         let (mut cluster, log) = (fakes::system(""), tempfile::NamedTempFile::new().unwrap());
         cluster.nodes[0].patroni_log = Some(LogLocation::File(log.path().to_owned()));
         let (sender, events) = mpsc::channel();
-        let watch = Watch::start(&cluster, EventSink::new(sender), Watching::Run).unwrap();
+        let watch = Watch::start(&cluster, EventSink::new(sender), Watching::Run, &|| None).unwrap();
         fs::write(log.path(), "2026-01-02 03:04:05,678 ERROR: no space left\n").unwrap();
         watch.stop(Duration::ZERO);
         assert!(

@@ -68,7 +68,7 @@ pub use run::{before_summary, first_screen};
 pub use run::{closing, details, main_timeline, terminal};
 pub use run_files::keep_first_result;
 pub use run_files::write;
-pub use timeline::{Line, is_main, line_on, signed};
+pub use timeline::{Line, is_main, line_of, signed};
 pub use tone::Tone;
 pub use trace_events::trace_events;
 pub use written::{is_writable, write_files};

@@ -47,7 +47,7 @@ pub fn is_main(transition: &Transition) -> bool {
 pub(super) fn timeline_of(result: &RunResult, wanted: fn(&Transition) -> bool) -> Vec<Line> {
     let kind = system::kind_of(result);
     let mut lines: Vec<Line> =
-        result.transitions.iter().filter(|one| wanted(one)).map(|one| line_on(kind, one)).collect();
+        result.transitions.iter().filter(|one| wanted(one)).map(|one| line_of(kind, one)).collect();
     for step in &result.steps {
         let has_transition = matches!(step.does, Some(StepDoes::Apply | StepDoes::Revert));
         if !has_transition {
@@ -85,7 +85,7 @@ pub fn signed(at_s: f64) -> String {
 }
 
 /// Describes a change in the words of this kind of cluster.
-pub fn line_on(kind: SystemKind, transition: &Transition) -> Line {
+pub fn line_of(kind: SystemKind, transition: &Transition) -> Line {
     let from = transition.from.as_deref().unwrap_or_default();
     let to = transition.to.as_deref().unwrap_or_default();
     let what = transition.what;

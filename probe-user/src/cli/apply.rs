@@ -32,6 +32,8 @@ use crate::{
     words::listed,
 };
 use netsplit_agent::backend::Capabilities;
+use netsplit_model::agent::CutNodes;
+use netsplit_model::agent::WhenBusy;
 use netsplit_model::{
     agent::{Agent, Refused, Request, TO_THE_END},
     clock::BootInstant,
@@ -202,7 +204,7 @@ fn enforce(
     during: Option<&mut During>,
 ) -> miette::Result<Cut> {
     let targets: Vec<_> = request.plan.nodes.iter().map(|node| node.target.clone()).collect();
-    let prepared = agent.call(Request::Prepare(Box::new(request)), TO_THE_END);
+    let prepared = agent.call(Request::Prepare(Box::new(request), WhenBusy::Wait), TO_THE_END);
     let id: CutId = prepared.map_err(|error| args.policy.refused(error))?;
     if let Some(during) = during {
         during.guard(&id, targets.iter())?;
@@ -212,7 +214,7 @@ fn enforce(
 
 /// Reverts a cut that could not be probed or reported. Adds to the error whether the cut is still in force.
 fn revert_after_error(agent: &dyn Agent, cut: &Cut, error: miette::Report) -> miette::Report {
-    let reverted = agent.call::<Vec<CutStatus>>(Request::Revert(cut.id.clone()), TO_THE_END);
+    let reverted = agent.call::<Vec<CutStatus>>(Request::Revert(cut.id.clone(), CutNodes::All), TO_THE_END);
     error.wrap_err(match reverted {
         Ok(_) => "the cut could not be probed or reported, so it was reverted".to_owned(),
         Err(_) => format!("the cut {} is in force, but could not be probed or reported", cut.id),

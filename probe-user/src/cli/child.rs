@@ -10,8 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use which::which_in;
 use rustix::process::{Pid, Signal, kill_process};
+use which::which_in;
 
 /// How often netsplit looks whether the command has ended.
 pub(super) const GLANCE: Duration = Duration::from_millis(5);
@@ -41,7 +41,6 @@ pub(super) fn code_of(status: ExitStatus) -> u8 {
     let code = status.code().or(status.signal().map(|signal| 128 + signal));
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
 }
-
 
 /// Waits until the command ends. Returns `None` if `gives_up` is true before that.
 pub(super) fn wait(child: &mut Child, gives_up: impl Fn() -> bool) -> Option<ExitStatus> {

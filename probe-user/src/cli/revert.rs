@@ -7,6 +7,7 @@ use crate::{
     agents::{ask_hosts, cuts_on, joined},
     words::listed,
 };
+use netsplit_model::agent::CutNodes;
 use netsplit_model::shell;
 use netsplit_model::{
     agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
@@ -119,13 +120,12 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
         if ended.contains(id) {
             continue;
         }
-        let request = if places.is_empty() {
-            Request::Revert(id.clone())
+        let nodes = if places.is_empty() {
+            CutNodes::All
         } else {
-            let parts = known.iter().filter(|cut| cut.id == *id);
-            Request::RevertOn { cut: id.clone(), targets: parts.map(|cut| cut.target.clone()).collect() }
+            CutNodes::At(known.iter().filter(|cut| cut.id == *id).map(|cut| cut.target.clone()).collect())
         };
-        match agent.call::<Vec<CutStatus>>(request, TO_THE_END) {
+        match agent.call::<Vec<CutStatus>>(Request::Revert(id.clone(), nodes), TO_THE_END) {
             Ok(parts) => {
                 tell(&parts);
                 ended.insert(id.clone());

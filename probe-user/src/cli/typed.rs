@@ -26,7 +26,6 @@ pub(super) fn parse(words: impl Iterator<Item = OsString>) -> Result<Cli, Error>
     Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
-
 /// Changes only the verbs that stand among the words, because each change costs time at every start.
 fn in_any_case(command: Command, words: &[OsString]) -> Command {
     let widen =
@@ -66,7 +65,6 @@ mod tests {
     fn said(line: &str) -> String {
         parse(line.split(' ').map(Into::into)).err().map_or_default(|error| error.to_string())
     }
-
 
     #[test]
     fn options_have_the_spellings_of_files() {

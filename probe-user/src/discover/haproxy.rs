@@ -93,7 +93,7 @@ impl<'f> Haproxies<'f> {
             let known = cluster.machines().into_iter().find(|known| is_same_machine(known, &found.machine));
             let machine = known.unwrap_or(&found.machine).clone();
             let routes = found.config.routes(&cluster.nodes, preferred);
-            let Some(endpoints) = found.config.endpoints_by(&routes, &cluster.nodes, machine.address) else {
+            let Some(endpoints) = found.config.endpoints(&routes, &cluster.nodes, machine.address) else {
                 sorted.unused.push(UnusedHaproxy { machine, found });
                 continue;
             };
@@ -212,6 +212,7 @@ fn choices(routes: &[HaproxyRoute<'_>]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use netsplit_fakes::haproxy_config;
     use netsplit_model::cluster::{HaproxyConfig, Timings};
 
     #[test]
@@ -235,7 +236,7 @@ mod tests {
             let found = |machine| FoundHaproxy {
                 machine,
                 file: "/etc/haproxy/haproxy.cfg".into(),
-                config: HaproxyConfig::parse(&config),
+                config: haproxy_config(&config),
             };
             let mut found = DiscoveredCluster {
                 cluster: Some(Inventory::new("main", Timings::DEFAULT, nodes.to_vec())),
@@ -264,7 +265,7 @@ mod tests {
             "bind *:5000\noption tcp-check\ntcp-check connect port 8008\ntcp-check send GET\\ /primary\\ HTTP/1.0\\r\\n",
         ] {
             let node = Node::new("db1", "ssh:db1".parse().expect("a target"), [10, 0, 0, 1].into());
-            let config = HaproxyConfig::parse(&format!("listen rw\n{lines}\nserver db1 10.0.0.1:6432 check"));
+            let config = haproxy_config(&format!("listen rw\n{lines}\nserver db1 10.0.0.1:6432 check"));
             let mut found = DiscoveredCluster {
                 haproxies: vec![FoundHaproxy { machine: node.clone(), file: "haproxy.cfg".into(), config }],
                 cluster: Some(Inventory::new("shop", Timings::DEFAULT, vec![node])),
@@ -292,7 +293,7 @@ mod tests {
         .concat();
         let described = |config: &str, preferred: &[&str]| {
             let node = Node::new("db1", "ssh:db1".parse().expect("a target"), [10, 0, 0, 1].into());
-            let (file, config) = ("haproxy.cfg".into(), HaproxyConfig::parse(config));
+            let (file, config) = ("haproxy.cfg".into(), haproxy_config(config));
             let mut found = DiscoveredCluster {
                 haproxies: vec![FoundHaproxy { machine: node.clone(), file, config }],
                 addresses: vec![([10, 1, 0, 1].into(), "db1".to_owned())],

@@ -10,7 +10,7 @@ use super::{
     search::DiscoveredCluster,
 };
 use crate::{
-    agents::{GUESS, discover_chosen, refused},
+    agents::{GUESS, discover, refused},
     words::listed,
 };
 use netsplit_agent::host::namespace_of;
@@ -49,7 +49,7 @@ impl DiscoveredCluster {
                 preferred: known.or(old.map(Inventory::scope_and_group)).into_iter().collect(),
             };
             let agent = context.hosts.known(target, None).map_err(refused)?;
-            let mut seen = match discover_chosen(&*agent, target, &choice) {
+            let mut seen = match discover(&*agent, target, &choice) {
                 Err(refusal) if refusal.reason == RefusalReason::Request => {
                     unknown.push((target, refusal));
                     continue;
@@ -62,7 +62,7 @@ impl DiscoveredCluster {
             {
                 // Any member leads to the others.
                 choice.preferred.push(first.name.clone());
-                seen = discover_chosen(&*agent, target, &choice).map_err(refused)?;
+                seen = discover(&*agent, target, &choice).map_err(refused)?;
             }
             match choice.among(&seen.patronis)[..] {
                 [taken] if !seen.patronis.iter().all(|other| is_same_cluster(other, taken)) => {
@@ -196,7 +196,7 @@ fn enter_directly(
         match context
             .hosts
             .guessed(&target, &mut patience)
-            .and_then(|agent| discover_chosen(&*agent, &target, choice))
+            .and_then(|agent| discover(&*agent, &target, choice))
         {
             Ok(seen) if seen.movable_entry.is_none() && seen.addresses.contains(&machine.address) => {
                 return Ok((target, seen));

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use super::Context;
-use crate::agents::{GUESS, discover_chosen};
+use crate::agents::{GUESS, discover};
 use netsplit_agent::host::names_of;
 use netsplit_model::{
     agent::{Discovered, PatroniChoice, Request, TO_THE_END},
@@ -31,10 +31,7 @@ pub(super) fn enter(
         let there = Node { transport: target.clone(), ..machine.clone() };
         let asked = context.hosts.guessed(target, &mut patience).and_then(|agent| {
             let misplaced: Option<Misplaced> = agent.call(Request::Locate(vec![there]), TO_THE_END)?;
-            Ok((
-                misplaced,
-                discover_chosen(&*agent, target, &PatroniChoice::in_cluster(cluster, &machine.name))?,
-            ))
+            Ok((misplaced, discover(&*agent, target, &PatroniChoice::in_cluster(cluster, &machine.name))?))
         });
         match asked {
             Ok((None, seen)) if is_new(&seen.cluster) => return Ok((target.clone(), seen)),

@@ -14,7 +14,7 @@ use miette::miette;
 
 use super::{Context, Notify, search::DiscoveredCluster};
 use crate::{
-    agents::{discover_chosen, refused},
+    agents::{discover, refused},
     words::listed,
 };
 use list::Around;
@@ -64,7 +64,7 @@ impl PodSearch {
                 kubernetes: Some(Kubernetes { container, image, ..Kubernetes::default() }),
                 ..Inventory::new("", Timings::none(), vec![node])
             });
-            discover_chosen(&*context.hosts.known(&target, alone.as_ref())?, &target, &choice)
+            discover(&*context.hosts.known(&target, alone.as_ref())?, &target, &choice)
         })
     }
 

@@ -10,7 +10,7 @@ use super::{
     unlisted::{Trace, is_same, traces},
 };
 use crate::{
-    agents::{GUESS, discover_chosen},
+    agents::{GUESS, discover},
     words::listed,
 };
 use netsplit_model::{
@@ -241,7 +241,7 @@ impl DiscoveredCluster {
         for target in candidates {
             context.notify(&format!("asking {target}, which may be {name}"));
             let agent = context.hosts.guessed(target, &mut patience);
-            let seen = match agent.and_then(|agent| discover_chosen(&*agent, target, &choice)) {
+            let seen = match agent.and_then(|agent| discover(&*agent, target, &choice)) {
                 Ok(seen) => seen,
                 Err(refused) => {
                     why = in_a_line(&refused);

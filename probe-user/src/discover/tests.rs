@@ -27,9 +27,7 @@ impl Agent for FakeHosts {
                 ..MachineFacts::default()
             })));
         }
-        let (Request::Discover(target) | Request::DiscoverChosen(target, _)) = &request else {
-            panic!("unexpected: {request:?}")
-        };
+        let Request::Discover(target, _) = &request else { panic!("unexpected: {request:?}") };
         match self.0.iter().find(|seen| seen.cluster.nodes[0].transport == *target) {
             Some(seen) => Ok(Answer::Discovered(Box::new(seen.clone()))),
             None if !target.to_string().starts_with("netns:db") => {

@@ -72,6 +72,7 @@ fn slot_of(member: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use netsplit_fakes::haproxy_config;
     use netsplit_model::cluster::{HaproxyConfig, Timings};
 
     #[test]
@@ -80,7 +81,7 @@ mod tests {
         let haproxy = |servers: &str| FoundHaproxy {
             machine: node("ha1", 9),
             file: "/etc/haproxy.cfg".into(),
-            config: HaproxyConfig::parse(&format!("listen pg\noption httpchk\n{servers}")),
+            config: haproxy_config(&format!("listen pg\noption httpchk\n{servers}")),
         };
         let named = "server db-1 10.0.0.1:5432\nserver db-3 10.0.0.3:5432";
         let unnamed = "server a 10.0.0.1:5432\nserver c 10.0.0.3:5432";

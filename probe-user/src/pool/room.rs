@@ -12,8 +12,8 @@ use std::{
 
 use procfs::{KernelStats, process::Stat};
 
-use netsplit_model::lock;
 use netsplit_host::{read_proc, read_proc_of_machine};
+use netsplit_model::lock;
 
 /// The share of the processors' time that the runs may take.
 const FULL: f64 = 0.88;
@@ -100,7 +100,6 @@ impl Sample {
         Load { all: 1.0 - (self.idle - earlier.idle) / ticks, own: (self.own - earlier.own) / ticks }
     }
 }
-
 
 impl Room {
     pub(crate) fn new(watched_by: WatchedBy) -> Self {

@@ -12,7 +12,7 @@ use std::{
 };
 
 use crate::{
-    agents::{discover, discover_chosen, located},
+    agents::{discover, located},
     discover::known_as,
     error::HostCannot,
     words::listed,
@@ -108,8 +108,7 @@ pub(crate) fn read(
     unreached: &[(Target, Refused)],
 ) -> miette::Result<Twin> {
     let Original { file, mut cluster, sites } = original;
-    let found =
-        at_once(&cluster.nodes, |node| discover_chosen(agent, &node.transport, &PatroniChoice::of(node)));
+    let found = at_once(&cluster.nodes, |node| discover(agent, &node.transport, &PatroniChoice::of(node)));
     let found: Vec<Discovered> = found.into_iter().flatten().collect();
     let mut unread = adopt_live_setup(&mut cluster, &found);
     cluster.virtual_address = cluster.virtual_address.or(held_virtual_address(&found));
@@ -227,7 +226,8 @@ fn read_members(
 fn proxy(agent: &dyn Agent, cluster: &Inventory, of_nodes: &[Discovered]) -> Option<Proxy> {
     let preferred_section = cluster.haproxy.as_ref()?.proxies.get("primary").cloned();
     let held = addresses_of_nodes(of_nodes);
-    for mut haproxy in discover(agent, cluster.haproxy_seen_from()).ok()?.haproxies {
+    for mut haproxy in discover(agent, cluster.haproxy_seen_from(), &PatroniChoice::default()).ok()?.haproxies
+    {
         haproxy.config.readdress(|address| known_as(address, &held, cluster));
         let routes = haproxy.config.routes(&cluster.nodes, preferred_section.as_slice());
         if let Some(route) = routes.iter().find(|route| route.role == "primary") {

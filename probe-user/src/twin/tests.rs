@@ -12,7 +12,7 @@ struct ChangedCluster;
 impl Agent for ChangedCluster {
     fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
         match request {
-            Request::Discover(_) | Request::DiscoverChosen(..) => {
+            Request::Discover(..) => {
                 let mut live = cluster(3);
                 live.patroni.version = Some("3.3.2".to_owned());
                 Ok(Answer::Discovered(Box::new(Discovered::of(live))))
@@ -72,7 +72,7 @@ fn a_twin_has_two_to_seven_nodes() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("shop.toml");
     for (nodes, fits) in [(1, false), (2, true), (7, true), (8, false)] {
-        cluster(nodes).save(&file).unwrap();
+        netsplit_fakes::save_inventory(&cluster(nodes), &file);
         assert_eq!(Original::load(&file).is_ok(), fits, "{nodes} nodes");
     }
 }

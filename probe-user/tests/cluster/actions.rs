@@ -8,7 +8,7 @@ use netsplit_judge::{
     scenario::ExpectationVerdict,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_lab::LabMachine;
+use netsplit_lab::Machine;
 use netsplit_model::{
     cluster::Inventory,
     events::{EndedBy, FaultEnded, Reverted},
@@ -478,7 +478,7 @@ fn a_leader_without_time_to_start_is_replaced(cluster: &TestLab, folder: &Path) 
     let mut inventory = cluster.inventory().clone();
     inventory.patroni.primary_start_timeout = Some(0);
     let (file, out) = (folder.join("no-time.toml"), folder.join("no-time"));
-    inventory.save(&file).unwrap();
+    netsplit_fakes::save_inventory(&inventory, &file);
     let mut run = netsplit_command();
     run.arg("run").arg(shipped("patroni-ha/primary-process-1"));
     let output = run.arg("--cluster").arg(file).arg("--out").arg(out).output().unwrap();
@@ -488,7 +488,7 @@ fn a_leader_without_time_to_start_is_replaced(cluster: &TestLab, folder: &Path) 
 fn what_cannot_be_put_back_stands_beside_the_verdict(folder: &Path) {
     // Patroni no longer has the settings of the lab's own inventory.
     let (file, now) = (folder.join("inventory.toml"), Inventory::load(&folder.join("no-time.toml")).unwrap());
-    Inventory { lab: None, ..now }.save(&file).unwrap();
+    netsplit_fakes::save_inventory(&Inventory { lab: None, ..now }, &file);
     let mut run = netsplit_command();
     run.arg("run").arg(write(folder, "left", LEFT_STOPPED)).arg("--yes").arg("--cluster").arg(file);
     let output = run.arg("--out").arg(folder.join("left")).output().unwrap();
@@ -499,7 +499,7 @@ fn what_cannot_be_put_back_stands_beside_the_verdict(folder: &Path) {
 }
 
 fn what_an_interrupted_run_left_is_put_back(cluster: &TestLab, folder: &Path) {
-    let patronis = || LabMachine::POSTGRES.map(|host| cluster.pids(host).patroni);
+    let patronis = || Machine::POSTGRES.map(|host| cluster.pids(host).patroni);
     let before = patronis();
     assert!(before.iter().all(Option::is_some), "{before:?}");
     let out = folder.join("interrupted");

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use netsplit_lab::LabMachine;
+use netsplit_lab::Machine;
 use serde_json::{Value, json};
 
 use crate::{
@@ -22,7 +22,7 @@ const PASSWORD: &str = "example-pw-77";
 fn applications(folder: &Path, nodes: [&str; 3]) -> [PathBuf; 3] {
     let examples = checkout().join("docs/examples/applications");
     fs::copy(examples.join("shop.py"), folder.join("shop.py")).unwrap();
-    let hosts = nodes.map(|node| LabMachine::named(node).unwrap().address().to_string()).join(",");
+    let hosts = nodes.map(|node| Machine::named(node).unwrap().address.to_string()).join(",");
     let copy = |name: &str, session: &str| {
         let text = fs::read_to_string(examples.join(name).with_extension("toml")).unwrap();
         let python = format!("PGHOST={hosts} PGPORT=5432 PGTARGETSESSIONATTRS={session} /usr/bin/python3");

@@ -13,7 +13,7 @@ use netsplit_judge::{
     record::ClientResult,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_lab::{LabMachine, Options, Settings};
+use netsplit_lab::{Machine, Options, Settings};
 use netsplit_model::{
     clock::BootInstant,
     cluster::{Client, Inventory},
@@ -71,7 +71,7 @@ pub(crate) fn run<T: Send>(
 ) -> (Reported, String, T) {
     let (folder, over) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
     let (cluster, out) = (folder.path().join("inventory.toml"), folder.path().join("run"));
-    inventory.save(&cluster).unwrap();
+    netsplit_fakes::save_inventory(&inventory, &cluster);
     let mut run = netsplit_command();
     run.arg("run").arg(write(folder.path(), "clients", &format!("title = 'clients'\n{scenario}")));
     run.arg("--cluster").arg(cluster).arg("--out").arg(&out).arg("-v");
@@ -178,7 +178,7 @@ fn an_isolated_primary_loses_writes_keeps_sessions_and_keeps_its_address() {
     take_address(&old);
     let proxy = inventory.written_to();
     let direct = format!("host={} connect_timeout=2", inventory.node(&old).unwrap().address);
-    let outside = lab.layout().target(LabMachine::named("mon").unwrap());
+    let outside = lab.layout().target(Machine::named("mon").unwrap());
     // This application runs outside the cluster, and finds the primary itself.
     let hosts: Vec<_> = inventory.nodes.iter().map(|node| node.address.to_string()).collect();
     let shop = format!("host={} dbname=shop target_session_attrs=read-write", hosts.join(","));

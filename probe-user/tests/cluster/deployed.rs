@@ -6,7 +6,7 @@ use netsplit_judge::{
     record::Accepted,
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_lab::{LabMachine, Settings};
+use netsplit_lab::{Machine, Settings};
 
 use crate::{
     fixture::{TestLab, poll_until, result, shipped, write},
@@ -71,7 +71,7 @@ fn without_vrrp_each_node_takes_the_address_and_the_lab_heals() {
 
     heal(&lab);
     let [holder] = holders(&lab)[..] else { panic!("{:?}", holders(&lab)) };
-    lab.power_off(LabMachine::named(holder).unwrap()).unwrap();
+    lab.power_off(Machine::named(holder).unwrap()).unwrap();
     poll_until("another node holds the address", || holders(&lab).iter().any(|node| *node != holder));
     assert!(heal(&lab).contains(&format!("started keepalived on {holder}")));
     assert_eq!(holders(&lab).len(), 1);

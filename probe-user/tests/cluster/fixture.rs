@@ -12,7 +12,7 @@ use std::{
 
 use netsplit_agent::{backend::datapath::Datapath, cut};
 use netsplit_judge::verdict::RunResult;
-use netsplit_lab::{Lab, LabMachine, LabName, Layout, Options};
+use netsplit_lab::{Lab, LabName, Layout, Machine, Options};
 use netsplit_model::{cluster::Timings, cut::CutStatus};
 use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::de::DeserializeOwned;
@@ -154,7 +154,7 @@ impl TestLab {
 
     /// Returns a command that runs in the network of a machine, with the login of the lab. It starts no netsplit.
     pub(crate) fn on(&self, machine: &str, words: &[&str]) -> Command {
-        let place = self.layout().target(LabMachine::named(machine).unwrap()).namespace_path();
+        let place = self.layout().target(Machine::named(machine).unwrap()).namespace_path();
         let login = self.inventory().postgres.as_ref().unwrap();
         let mut command = Command::new("nsenter");
         command.arg(format!("--net={}", place.display())).args(words).stderr(Stdio::null());
@@ -187,7 +187,7 @@ impl TestLab {
 
     /// Sends a signal to Patroni on a node.
     pub(crate) fn signal_patroni(&self, node: &str, signal: Signal) {
-        let host = LabMachine::named(node).unwrap();
+        let host = Machine::named(node).unwrap();
         assert!(self.signal(host, self.pids(host).patroni.unwrap(), signal).unwrap());
     }
 }

@@ -78,7 +78,7 @@ impl Bench {
         let files = folder.path().join("scenarios");
         fs::create_dir(&files).unwrap();
         let lab = Name::new(what);
-        let pid_file = netsplit_lab::Layout::of(&lab.0).pid_file(netsplit_lab::LabMachine::Pg2, "patroni");
+        let pid_file = netsplit_lab::Layout::of(&lab.0).pid_file(netsplit_lab::Machine::PG2, "patroni");
         for (name, text) in [
             ("suite", SUITE),
             ("quiet", QUIET),

@@ -1,15 +1,21 @@
 //! Tests the library as a user's test calls it.
 
 use std::{
-    env,
+    env, fs,
+    io::ErrorKind,
     net::{TcpListener, TcpStream},
+    path::Path,
     process::Command,
     time::{Duration, Instant},
 };
 
-use netsplit_kit::Policy;
+use netsplit_host::within;
+use netsplit_kit::{Figure, Policy, Run};
 
-use crate::harness::{in_fresh_namespace, netsplit_command, output_of, poll_until};
+use crate::{
+    command::status_table,
+    harness::{Pair, in_fresh_namespace, netsplit, netsplit_command, output_of, poll_until},
+};
 
 /// The manual's example. It cuts only a port of its own on loopback.
 #[path = "../../../docs/examples/guard.rs"]
@@ -49,4 +55,50 @@ fn a_delay_needs_the_program() {
             .contains("1 passed")
     );
     output_of(again.env("NETSPLIT_PROGRAM", "/nowhere")).assert_ends(101, "needs the program `netsplit`");
+}
+
+#[test]
+fn a_policy_from_a_file_cuts_another_namespace() {
+    let pair = Pair::new();
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("cut.toml");
+    fs::write(&file, "rule = [{ node = 'local', ports = [9], action = 'reject' }]").unwrap();
+    let policy = Policy::load(&file).unwrap().on(&pair.node_target().to_string()).unwrap();
+    let cut = policy.lease(Duration::from_secs(60)).apply().unwrap();
+    assert!(status_table().contains(&cut.id()));
+    assert_eq!(cut.hits().unwrap(), 0);
+    let connect = || TcpStream::connect_timeout(&(Pair::V4, 9).into(), Duration::from_secs(10));
+    assert_eq!(
+        within(&pair.peer_target(), connect).unwrap().unwrap_err().kind(),
+        ErrorKind::ConnectionRefused
+    );
+    assert_eq!(cut.revert().unwrap(), 1);
+    assert_eq!(pair.traces(), Vec::<String>::new());
+
+    let missing = Policy::load(folder.path().join("missing.toml")).unwrap_err();
+    assert!(missing.to_string().contains("missing.toml cannot be read"), "{missing}");
+}
+
+#[test]
+fn a_stored_run_has_the_numbers_of_its_report() {
+    let folder = tempfile::tempdir().unwrap();
+    for file in ["events.jsonl", "scenario.toml"] {
+        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/page/demo").join(file);
+        fs::copy(stored, folder.path().join(file)).unwrap();
+    }
+    let run = Run::open(folder.path()).unwrap();
+    assert_eq!((run.passed(), run.reason()), (true, None));
+    let result = netsplit(&["report", folder.path().to_str().unwrap(), "--format", "json"]).json();
+    let figures = [
+        ("outage", run.outage()),
+        ("lost_writes", run.lost_writes()),
+        ("split_brain", run.split_brain()),
+        ("stranded", run.stranded()),
+    ];
+    for (name, figure) in figures {
+        let reported = result["figures"][name]["value"].as_f64();
+        assert_eq!(figure, reported.map_or(Figure::Unknown, Figure::Measured), "{name}");
+    }
+    assert!(matches!(run.outage(), Figure::Measured(seconds) if seconds > 1.0));
+    assert!(Run::open(folder.path().join("missing")).is_err());
 }

@@ -7,7 +7,7 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
 
-use crate::{Revoked, key, crypto_provider, verifier::Verifier};
+use crate::{Revoked, crypto_provider, key, verifier::Verifier};
 
 /// Returns whether a client accepts a server that sends these certificates in DER, at a time since 1970. The name matters if a host is given.
 pub fn accepts(sent: &[&[u8]], trusted: Option<&[&[u8]]>, host: Option<&'static str>, now: Duration) -> bool {

@@ -31,10 +31,10 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use netsplit_model::libpq::{Ssl, TlsVersion};
+use netsplit_observe::crypto_provider;
 pub use revoked::Revoked;
 use verifier::Verifier;
 use version1::Version1;
-use netsplit_observe::crypto_provider;
 
 /// Why the files cannot be used.
 #[derive(Debug, thiserror::Error)]

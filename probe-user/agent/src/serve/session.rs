@@ -250,9 +250,7 @@ impl Session {
     fn carry_out(&self, request: Request, stop: &AtomicBool) -> Result<Answer, Refused> {
         let not_open = || Refused::of(RefusalReason::Request, "the session is not open yet".to_owned());
         let agent = self.agent.get().ok_or_else(not_open)?;
-        if let (Request::Prepare(_) | Request::PrepareIfFree(_) | Request::Act(_), Some(presence)) =
-            (&request, self.presence.get())
-        {
+        if let (Request::Prepare(..) | Request::Act(_), Some(presence)) = (&request, self.presence.get()) {
             presence.may_change()?;
         }
         agent.ask(request, &|| stop.load(Ordering::Relaxed))

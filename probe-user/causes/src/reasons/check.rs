@@ -27,7 +27,7 @@ enum Effect<'a> {
 
 /// Returns whether the cause's condition held when its effect began or led to it, on machines that the harmed ones needed.
 ///
-/// A cause without a condition passes: only the released [`Cause::new`] makes one. A cause about the lead that belongs to no phase claims no
+/// A cause without a condition passes. A cause about the lead that belongs to no phase claims no
 /// outage. It passes if the run has none, or if it can explain what has failed in the run.
 pub(crate) fn is_accepted(run: &Run<'_>, cause: &Cause, harms: &[(&Harm<'_>, &Blame<'_>)]) -> bool {
     let Some(condition) = &cause.condition else { return true };

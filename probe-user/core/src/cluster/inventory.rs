@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Certificates, Client, EtcdEndpoints, HaproxyEndpoints, InventoryFile, Kubernetes, LabFacts, LogLocation,
-    Node, Observer, PatroniSetup, Postgres, Protected, Site, Sites, SshHost, Target, Timings,
+    Node, Observer, PatroniSetup, Postgres, Protected, Site, SshHost, Target, Timings,
 };
 use crate::{accept::Accept, clients::DeclaredClient, cluster::Server, secrets::Secrets, system::System};
 use netsplit_text::{
@@ -144,11 +144,6 @@ impl Inventory {
     /// Parses and validates an inventory; `name` is the file's name in errors.
     pub fn parse(text: &str, name: &str) -> Result<Self, Rejected> {
         InventoryFile::parse(text, name).map(|file| file.inventory)
-    }
-
-    /// Writes the whole file, or leaves the old one unchanged.
-    pub fn save(&self, path: &Path) -> Result<(), InventoryError> {
-        InventoryFile { inventory: self.clone(), sites: Sites::new() }.save(path)
     }
 
     /// Returns the file's text. It has no default value of a key that the cluster's kind does not use.
@@ -426,7 +421,9 @@ address = "10.0.0.2"
         assert_eq!((inventory.namespace.as_str(), inventory.nodes[0].rest_port), ("/service/", 8008));
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("inventory.toml");
-        inventory.save(&file).unwrap();
+        InventoryFile { inventory: inventory.clone(), sites: crate::cluster::Sites::new() }
+            .save(&file)
+            .unwrap();
         assert_eq!(Inventory::load(&file).unwrap(), inventory);
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "no draft stays");
     }

@@ -275,7 +275,7 @@ timings = { ttl = 20, loop_wait = 2, retry_timeout = 5 }
         file.save(&path).unwrap();
         assert_eq!(InventoryFile::load(&path).unwrap(), file);
         assert_eq!(fs::read_to_string(&path).unwrap().matches("shop-dr").count(), 1);
-        file.inventory.save(&path).unwrap();
+        InventoryFile { sites: Sites::new(), ..file.clone() }.save(&path).unwrap();
         assert_eq!(Inventory::load(&path).unwrap(), file.inventory);
         assert!(!format!("{:?}", file.without_passwords()).contains("hunter22"));
     }

@@ -1,6 +1,6 @@
 //! Decodes the facts that an older record holds only as text. **Invariant: no other code reads netsplit's own words in an event.**
 //!
-//! The released types of these events cannot gain a field. So a new record has each fact in an event of its own, beside the words:
+//! A new record has each fact in an event of its own, beside the words:
 //! [`StepEffects`](super::StepEffects), [`FailedEndpoints`], [`NameLookUp`](super::NameLookUp), and the `paths` of
 //! [`CutLinks`](super::CutLinks). The words that this file matches are those of older records, and must not change here.
 

@@ -9,13 +9,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use netsplit_host::read_proc;
 use procfs::{LockType, Locks};
 use rustix::{
     fs::{FlockOperation, Mode, OFlags, flock, major, minor, openat},
     io::Errno,
     mount::{FsMountFlags, FsOpenFlags, MountAttrFlags, fsconfig_create, fsmount, fsopen},
 };
-use netsplit_host::read_proc;
 
 /// How long a controller waits for other processes, each of which needs a second or two.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(2);

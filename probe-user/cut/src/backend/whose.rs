@@ -9,8 +9,8 @@ use std::{fs, os::unix::fs::MetadataExt};
 use procfs::KernelStats;
 use serde::{Deserialize, Serialize};
 
-use netsplit_host::{pids, pod::is_in_pod};
 use netsplit_host::read_proc_of_machine;
+use netsplit_host::{pids, pod::is_in_pod};
 
 /// A host, by the inode number of its PID namespace (`pid_namespaces(7)`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

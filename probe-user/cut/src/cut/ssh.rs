@@ -13,9 +13,14 @@ use std::{
     sync::LazyLock,
 };
 
-use procfs::{net::{TcpNetEntry, TcpState}, process::FDTarget};
+use procfs::{
+    net::{TcpNetEntry, TcpState},
+    process::FDTarget,
+};
 
-use netsplit_host::{environment_of, ip_sockets, open_files, namespace_id, namespace_of_process, parent_of, pids};
+use netsplit_host::{
+    environment_of, ip_sockets, namespace_id, namespace_of_process, open_files, parent_of, pids,
+};
 use netsplit_model::{agent::NamespaceId, cluster::Target};
 
 /// The process names of SSH servers (`proc_pid_comm(5)`); OpenSSH 9.8 added `sshd-session`.
@@ -100,7 +105,8 @@ impl Connections {
     fn held_by(&mut self, pid: u32, own: bool) -> Vec<SshSession> {
         let (namespace, held) = (namespace_of_process(pid), sockets(pid));
         let rows = self.seen_by(pid).iter().filter(|row| held.contains(&row.inode));
-        rows.map(|row| SshSession { client: row.remote_address, server: row.local_address, namespace, own }).collect()
+        rows.map(|row| SshSession { client: row.remote_address, server: row.local_address, namespace, own })
+            .collect()
     }
 }
 
@@ -167,7 +173,9 @@ pub(super) fn is_named(pid: u32, names: &[&str]) -> bool {
 /// Returns the inodes of the sockets that a process holds.
 pub(super) fn sockets(pid: u32) -> HashSet<u64> {
     let files = open_files(pid).into_iter().flatten().flatten();
-    files.filter_map(|(_, file)| if let FDTarget::Socket(inode) = file { Some(inode) } else { None }).collect()
+    files
+        .filter_map(|(_, file)| if let FDTarget::Socket(inode) = file { Some(inode) } else { None })
+        .collect()
 }
 
 #[cfg(test)]
@@ -182,7 +190,6 @@ mod tests {
         assert_eq!(parse(""), None);
         assert_eq!(parse("nonsense 1 2 3"), None);
     }
-
 
     #[test]
     fn a_real_connection_is_found_by_its_sockets() {

@@ -57,7 +57,7 @@ impl Pipes {
         for pid in pids() {
             if clients.contains(&pid) || is_named(pid, &["ssh"]) {
                 let files = open_files(pid).into_iter().flatten().flatten();
-pipes.of_ssh.insert(pid, files.filter_map(|(_, file)| inode_of_pipe(&file)).collect());
+                pipes.of_ssh.insert(pid, files.filter_map(|(_, file)| inode_of_pipe(&file)).collect());
             } else if let (Some(input), Some(output)) = (pipe_of(pid, 0), pipe_of(pid, 1)) {
                 pipes.of_others.insert(pid, [input, output]);
             }

@@ -24,6 +24,8 @@ use netsplit_model::{
 
 use super::parts::{HostPart, split};
 use crate::members::FleetMembers;
+use netsplit_model::agent::CutNodes;
+use netsplit_model::agent::WhenBusy;
 
 /// How far ahead the moment is at which a cut comes into force on several hosts, and how much more for each host.
 const LEAD: Duration = Duration::from_millis(400);
@@ -113,15 +115,18 @@ impl Cuts {
     /// A prepared host is locked until the cut is in force. So a controller waits for a host only while it holds none that comes later:
     /// otherwise two of them could wait for each other.
     fn prepare_parts(&self, id: &CutId, mut parts: &[(usize, CutRequest)]) -> Result<(), Refused> {
-        let prepare = |(place, part): &(usize, CutRequest), request: fn(Box<CutRequest>) -> Request| {
+        let prepare = |(place, part): &(usize, CutRequest), when_busy: WhenBusy| {
             let member = &self.members.0[*place];
-            match (member.ask::<CutId>(request(Box::new(part.clone())), TO_THE_END), &member.host) {
+            match (
+                member.ask::<CutId>(Request::Prepare(Box::new(part.clone()), when_busy), TO_THE_END),
+                &member.host,
+            ) {
                 (Err(refused), Some(host)) => Err(refused.by_name(&host.host_name())),
                 (prepared, _) => prepared.map(drop),
             }
         };
         loop {
-            let tried = at_once(parts, |part| match prepare(part, Request::PrepareIfFree) {
+            let tried = at_once(parts, |part| match prepare(part, WhenBusy::Refuse) {
                 Err(refused) if refused.reason == RefusalReason::Busy => Ok(false),
                 prepared => prepared.map(|()| true),
             });
@@ -131,7 +136,7 @@ impl Cuts {
             let later: Vec<_> = later.map(|((place, _), _)| *place).collect();
             let released = self.members.ask::<()>(&later, &Request::Abandon(id.clone()));
             released.into_iter().collect::<Result<(), _>>()?;
-            prepare(&parts[busy], Request::Prepare)?;
+            prepare(&parts[busy], WhenBusy::Wait)?;
             parts = &parts[busy + 1..];
         }
     }
@@ -255,7 +260,7 @@ impl Cuts {
         if let Some(prover) = &mut prover {
             prover.stop(LONGEST_ROUND);
         }
-        let answers = self.members.ask::<Vec<CutStatus>>(&parts, &Request::Revert(id.clone()));
+        let answers = self.members.ask::<Vec<CutStatus>>(&parts, &Request::Revert(id.clone(), CutNodes::All));
         let is_known = answers.iter().any(Result::is_ok);
         let ended = together(answers)?;
         self.held().remove(id);

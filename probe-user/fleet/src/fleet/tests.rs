@@ -12,6 +12,7 @@ use jiff::Timestamp;
 
 use super::*;
 use crate::members::Connected;
+use netsplit_model::agent::WhenBusy;
 use netsplit_model::{
     agent::{Reservation, Scripts, Watching},
     clients::ClusterIdentity,
@@ -187,10 +188,10 @@ struct FakeHost {
 impl Agent for FakeHost {
     fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
         let (what, answer) = match request {
-            Request::PrepareIfFree(_) if self.name == "db2" => {
+            Request::Prepare(_, WhenBusy::Refuse) if self.name == "db2" => {
                 ("prepare", Err(Refused::of(RefusalReason::Host, "no BPF".to_owned())))
             }
-            Request::PrepareIfFree(cut) => ("prepare", Ok(Answer::Prepared(cut.id.unwrap()))),
+            Request::Prepare(cut, WhenBusy::Refuse) => ("prepare", Ok(Answer::Prepared(cut.id.unwrap()))),
             Request::Abandon(_) => ("abandon", Ok(Answer::Done)),
             Request::Arm { at, .. } if at.since(BootInstant::now()) > Duration::from_millis(100) => {
                 ("arm later", Ok(Answer::Done))
@@ -305,10 +306,10 @@ impl Agent for SharedHost {
     fn ask(&self, request: Request, _: &StopCheck<'_>) -> Result<Answer, Refused> {
         let mut holder = lock(&self.holder);
         let id = match request {
-            Request::PrepareIfFree(_) if holder.is_some() => {
+            Request::Prepare(_, WhenBusy::Refuse) if holder.is_some() => {
                 return Err(Refused::of(RefusalReason::Busy, "busy".to_owned()));
             }
-            Request::Prepare(cut) | Request::PrepareIfFree(cut) => cut.id.unwrap(),
+            Request::Prepare(cut, _) => cut.id.unwrap(),
             Request::Abandon(id) => {
                 holder.take_if(|held| *held == id);
                 self.freed.notify_all();

@@ -164,9 +164,7 @@ impl PodAgents {
             Request::Traffic => Ok(Answer::Traffic(CutTraffic::default())),
             Request::OtherHosts(_) => Ok(Answer::OtherHosts(OtherHosts::default())),
             Request::RevertAll { every_host: false } => Ok(Answer::Removed(Removed::default())),
-            Request::Revert(cut) | Request::RevertOn { cut, .. } => {
-                Err(CutError::NoSuchCut(cut.clone()).into())
-            }
+            Request::Revert(cut, _) => Err(CutError::NoSuchCut(cut.clone()).into()),
             _ => return None,
         };
         (!self.order.runs && !self.may_have_cuts()).then_some(answer)
@@ -183,7 +181,7 @@ impl Agent for PodAgents {
             return answer;
         }
         // A container may be there from a command that has insisted. Its cuts can still be listed and ended.
-        if matches!(request, Request::Prepare(_) | Request::PrepareIfFree(_) | Request::Reserve(_)) {
+        if matches!(request, Request::Prepare(..) | Request::Reserve(_)) {
             PodOptions::get().allow(&self.first)?;
         }
         let duty = match request {
@@ -215,8 +213,7 @@ impl Agent for PodAgents {
             }
             Request::Preview { .. }
             | Request::Decide { .. }
-            | Request::Prepare(_)
-            | Request::PrepareIfFree(_)
+            | Request::Prepare(..)
             | Request::Arm { .. }
             | Request::Commit(_)
             | Request::Abandon(_)
@@ -229,8 +226,7 @@ impl Agent for PodAgents {
             | Request::Status
             | Request::Traffic
             | Request::OtherHosts(_)
-            | Request::Revert(_)
-            | Request::RevertOn { .. }
+            | Request::Revert(..)
             | Request::RevertAll { .. } => Duty::Cut,
             _ => Duty::Watch,
         };

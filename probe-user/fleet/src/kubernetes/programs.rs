@@ -9,8 +9,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use which::which_all;
 use sha2::{Digest, Sha256};
+use which::which_all;
 
 use crate::binary::{Binary, machine_of};
 use netsplit_model::{agent::Refused, lock};

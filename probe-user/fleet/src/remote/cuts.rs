@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::Connection;
 use crate::session::Session;
+use netsplit_model::agent::CutNodes;
 use netsplit_model::{
     agent::{RefusalReason, Refused, Request},
     clock::BootInstant,
@@ -100,7 +101,7 @@ impl Connection {
 
     /// Ends a cut on the host.
     pub(super) fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
-        let ended = self.insist(&Request::Revert(id.clone())).map_err(|refused| {
+        let ended = self.insist(&Request::Revert(id.clone(), CutNodes::All)).map_err(|refused| {
             let is_gone = lock(&self.absence).is_gone;
             let has_ended = (is_gone || self.is_fenced()) && !lock(&self.cuts).contains_key(id);
             let session = self.session();

@@ -2,6 +2,7 @@
 
 use super::Connection;
 use crate::session::Session;
+use netsplit_model::agent::CutNodes;
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     clock::BootInstant,
@@ -60,7 +61,7 @@ impl Connection {
             old.ran_on();
             for cut in cuts {
                 // The old agent may have reverted it, and its lease ends it in any case.
-                let _ = new.ask(Request::Revert(cut), TO_THE_END);
+                let _ = new.ask(Request::Revert(cut, CutNodes::All), TO_THE_END);
             }
         }
     }

@@ -7,6 +7,7 @@ use std::{
 
 use super::*;
 use crate::session::fake::{FakeAgent, order};
+use netsplit_model::agent::CutNodes;
 use netsplit_model::{
     agent::RefusalReason,
     clock::BootInstant,
@@ -41,8 +42,8 @@ fn cut() -> CutId {
 /// Answers as an agent whose kernel has these cuts.
 fn with_cuts(cuts: Vec<CutStatus>) -> impl Fn(&FakeAgent, &Request) -> Result<Answer, Refused> {
     move |_, request| match request {
-        Request::Revert(_) if cuts.is_empty() => Err(Refused::of(RefusalReason::NoSuchCut, String::new())),
-        Request::Status | Request::Revert(_) => Ok(Answer::Parts(cuts.clone())),
+        Request::Revert(..) if cuts.is_empty() => Err(Refused::of(RefusalReason::NoSuchCut, String::new())),
+        Request::Status | Request::Revert(..) => Ok(Answer::Parts(cuts.clone())),
         Request::Commit(id) => Ok(Answer::Cut(Cut {
             id: id.clone(),
             deadline: BootInstant::now() + 100 * LONG,
@@ -155,8 +156,12 @@ fn a_session_goes_on_over_a_new_connection_if_the_old_one_stays_silent() {
     });
     lock(&run.next).push_back(started);
     // The old connection loses this request.
-    run.ask(Request::Revert(cut())).unwrap();
-    assert_eq!(*lock(&agent.asked), [Request::Revert(cut())], "the agent is neither killed nor set up again");
+    run.ask(Request::Revert(cut(), CutNodes::All)).unwrap();
+    assert_eq!(
+        *lock(&agent.asked),
+        [Request::Revert(cut(), CutNodes::All)],
+        "the agent is neither killed nor set up again"
+    );
     run.end();
     let words = run.all::<Trouble>().into_iter().map(|it| &*it.0).filter(|words| !words.contains("late"));
     assert_eq!(words.collect::<Vec<_>>(), ["1", "2", "3"]);
@@ -186,7 +191,7 @@ fn a_lost_agent_leaves_a_gap_and_takes_its_cut_with_it() {
     let agent = run.next("first", Joined::Gone, Vec::new());
     run.first.end();
     run.wait_for::<SeenAgain>();
-    assert_eq!(run.ask(Request::Revert(cut())).unwrap_err().reason, RefusalReason::NoSuchCut);
+    assert_eq!(run.ask(Request::Revert(cut(), CutNodes::All)).unwrap_err().reason, RefusalReason::NoSuchCut);
     run.end();
     let (gap, of) = (run.since_alive::<Gap>(), vec![pg1(), client("beside-pg1")]);
     assert_eq!((&gap.of, gap.cause, gap.until), (&of, GapCause::Connection, None));
@@ -206,7 +211,7 @@ fn a_new_agent_follows_the_cut_of_a_killed_one_and_starts_app_again() {
     let agent = run.next("first", Joined::Gone, vec![CutStatus::sample()]);
     run.first.end();
     run.wait_for::<SeenAgain>();
-    assert!(run.ask(Request::Revert(cut())).is_ok());
+    assert!(run.ask(Request::Revert(cut(), CutNodes::All)).is_ok());
     run.end();
     assert_eq!(run.since_alive::<Gap>().of, [pg1(), Watched::Outside, client("app"), client("beside-pg1")]);
     assert_eq!(
@@ -284,7 +289,7 @@ fn a_reset_ends_servers_and_cuts_and_is_a_gap_of_the_rest() {
 fn a_host_that_is_not_back_when_the_run_ends_has_a_gap_without_an_end() {
     let mut run = Run::begin(false);
     run.first.end();
-    let refused = run.ask(Request::Revert(cut())).unwrap_err();
+    let refused = run.ask(Request::Revert(cut(), CutNodes::All)).unwrap_err();
     assert_eq!(refused.reason, RefusalReason::Reset, "the runner asks again");
     run.end();
     assert_eq!(run.since_alive::<Gap>().until, None);
@@ -314,7 +319,7 @@ fn fenced() -> Run {
 #[test]
 fn a_fenced_host_is_down_and_need_not_come_back() {
     let mut run = fenced();
-    assert_eq!(run.ask(Request::Revert(cut())).unwrap_err().reason, RefusalReason::NoSuchCut);
+    assert_eq!(run.ask(Request::Revert(cut(), CutNodes::All)).unwrap_err().reason, RefusalReason::NoSuchCut);
     assert!(matches!(run.ask(Request::PutBack), Ok(Answer::PutBack(undone)) if undone.unknown.is_none()));
     assert!(run.ask(Request::EndWatch { last_check: Duration::ZERO }).is_ok());
     run.end();
@@ -329,7 +334,7 @@ fn a_fenced_host_that_answers_without_a_boot_was_only_unseen_and_loses_its_cut()
     let mut run = fenced();
     let (sender, reverted) = mpsc::channel();
     let (_agent, started) = FakeAgent::start("first", Joined::Gone, move |agent, request| {
-        if let Request::Revert(id) = request {
+        if let Request::Revert(id, CutNodes::All) = request {
             sender.send(id.clone()).unwrap();
         }
         with_cuts(vec![CutStatus::sample()])(agent, request)

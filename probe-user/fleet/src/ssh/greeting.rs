@@ -106,7 +106,8 @@ impl Greeting<'_> {
         }
         let Some(binary) = self.binary.clone() else { return Ok(None) };
         if let Some(gzip) = line.strip_prefix(NEED) {
-            let (form, bytes) = if gzip.is_empty() { ("plain", &binary.content[..]) } else { ("gzip", binary.packed()) };
+            let (form, bytes) =
+                if gzip.is_empty() { ("plain", &binary.content[..]) } else { ("gzip", binary.packed()) };
             self.send(format!("{form} {}\n", bytes.len()).as_bytes());
             self.send(bytes);
         } else if line == NONE {

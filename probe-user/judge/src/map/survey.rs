@@ -15,6 +15,8 @@ use super::{
     sets::has,
 };
 use crate::runner::{Cluster, order_of_clients, resolve_by};
+use netsplit_model::agent::CutNodes;
+use netsplit_model::agent::WhenBusy;
 use netsplit_model::{
     agent::{self, Agent, Connection, Request, StopCheck, TO_THE_END, Watching},
     causes::Failure,
@@ -130,7 +132,7 @@ pub fn survey(
         let by_store =
             || agent.call::<Roles>(Request::Roles, stop).ok()?.leader.filter(|it| *it != old_leader);
         new_leader = node_roles().into_iter().find(is_new).map(|(node, _)| node).or_else(by_store);
-        agent.call::<Vec<CutStatus>>(Request::Revert(cut), TO_THE_END)?;
+        agent.call::<Vec<CutStatus>>(Request::Revert(cut, CutNodes::All), TO_THE_END)?;
         phases.push((Phase::Healed, watch(2 * calm)?));
         // Peers go on without a new leader.
         survey.has_seen_a_failover = new_leader.is_some() || leader_is == LeaderIs::Peer;
@@ -203,6 +205,6 @@ fn isolate_leader(
         protect,
         edges: Vec::new(),
     };
-    let id: CutId = agent.call(Request::Prepare(Box::new(request)), TO_THE_END)?;
+    let id: CutId = agent.call(Request::Prepare(Box::new(request), WhenBusy::Wait), TO_THE_END)?;
     Ok(agent.call::<Cut>(Request::Commit(id), TO_THE_END)?.id)
 }

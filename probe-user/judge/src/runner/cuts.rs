@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use super::{attempt::ARRIVAL, cluster::Cluster, moves::Located};
 use crate::recorder::Recorder;
+use netsplit_model::agent::CutNodes;
+use netsplit_model::agent::WhenBusy;
 use netsplit_model::clock::wait_until;
 use netsplit_model::{
     agent::{Agent, RefusalReason, Refused, Request, TO_THE_END},
@@ -81,7 +83,7 @@ impl<'run> Cuts<'run> {
         let mut paths = netsplit_paths::of_inventory(inventory);
         let links = close_paths(plan, &parties, &mut paths).and_then(|()| links(plan, &parties));
         let place = self.recorder.read(<[Event]>::len);
-        let id: CutId = self.agent.call(Request::Prepare(Box::new(request)), TO_THE_END)?;
+        let id: CutId = self.agent.call(Request::Prepare(Box::new(request), WhenBusy::Wait), TO_THE_END)?;
         let cut: Cut = self.agent.call(Request::Commit(id), TO_THE_END)?;
         let hidden_by = hiding_all(cut.nodes.iter().flat_map(|node| &node.rules));
         let hidden_by = hidden_by.iter().map(|id| self.name_of(id)).collect();
@@ -125,7 +127,8 @@ impl<'run> Cuts<'run> {
             .partition::<Vec<_>, _>(|held| name.is_none_or(|name| held.name == name));
         self.held = kept;
         let agent = self.agent;
-        let revert = |held: &AppliedCut| agent.call(Request::Revert(held.id.clone()), TO_THE_END);
+        let revert =
+            |held: &AppliedCut| agent.call(Request::Revert(held.id.clone(), CutNodes::All), TO_THE_END);
         // If a host of one cut does not answer, the other cuts must not stay in force meanwhile.
         let answers: Vec<Result<Vec<CutStatus>, Refused>> = at_once(&wanted, revert);
         let mut failed = Vec::new();

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{env, path::Path, time::Duration};
+use std::{env, time::Duration};
 
 use super::{
     Cutting,

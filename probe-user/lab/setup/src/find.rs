@@ -1,7 +1,7 @@
 //! Finds installed programs and users. A lab and its set-up both look here, so they agree on what is missing.
 
 use std::{
-    env, fs,
+    fs,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -95,7 +95,6 @@ mod tests {
         let asked = ["a:amd64", "b", "d", "e", "f"].map(str::to_owned);
         assert_eq!(not_listed(list, &asked), ["b", "f"]);
     }
-
 
     #[test]
     fn the_newest_server_is_found_where_each_system_installs_it() {

@@ -28,8 +28,8 @@ use std::{
 };
 
 use super::LabError;
-use netsplit_model::at_once;
 use netsplit_host::arguments;
+use netsplit_model::at_once;
 
 /// The Debian that `netsplit lab setup --hosts` installs.
 pub const IMAGE: &str = netsplit_setup::IMAGE;
@@ -169,7 +169,9 @@ impl BootedHosts {
         // `unshare` runs `world.sh`, which runs a shell for each host, which runs systemd-nspawn.
         let shells = children(self.world.id()).into_iter().flat_map(children);
         let mut nspawns = shells.flat_map(children);
-        nspawns.find(|pid| arguments(*pid).contains(&machine)).ok_or_else(|| LabError::HostEnded(host.to_owned()))
+        nspawns
+            .find(|pid| arguments(*pid).contains(&machine))
+            .ok_or_else(|| LabError::HostEnded(host.to_owned()))
     }
 }
 

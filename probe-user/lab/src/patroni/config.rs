@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Shape, daemon::Daemon, dnsmasq, etcd, servers::Servers};
-use crate::{LabMachine, Layout, Options, layout::Machine};
+use crate::{Layout, Options, layout::Machine};
 use netsplit_model::cluster::{LocalConnection, Timings, merge};
 
 /// The cluster's name in the DCS.
@@ -233,9 +233,9 @@ pub(crate) fn watchdog(device: &Path) -> Value {
 fn pg_hba(shape: &Shape) -> Vec<String> {
     let mut sources = vec!["127.0.0.1/32".to_owned()];
     if shape.has_names {
-        sources.extend([format!("{}/32", LabMachine::Mon.address()), format!(".{}", dnsmasq::DOMAIN)]);
+        sources.extend([format!("{}/32", Machine::MON.address), format!(".{}", dnsmasq::DOMAIN)]);
     } else {
-        sources.push(LabMachine::NETWORK.to_owned());
+        sources.push(Machine::NETWORK.to_owned());
     }
     let mut rules = vec!["local all all trust".to_owned(), "local replication all trust".to_owned()];
     for source in sources {
@@ -271,13 +271,8 @@ mod tests {
 
     fn json(options: &Options) -> String {
         let layout = Layout::of(&options.name);
-        serde_json::to_string_pretty(&Config::new(
-            &layout,
-            &Servers::example(),
-            options,
-            LabMachine::Pg1.into(),
-        ))
-        .unwrap()
+        serde_json::to_string_pretty(&Config::new(&layout, &Servers::example(), options, Machine::PG1))
+            .unwrap()
     }
 
     #[test]

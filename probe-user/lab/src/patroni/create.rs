@@ -9,7 +9,7 @@ use super::{
     machines::beside_patroni, pgbouncer, servers::Servers, shape::Follows,
 };
 use crate::{
-    LabError, LabMachine, LabView, Layout, Options, StartupStage,
+    LabError, LabView, Layout, Options, StartupStage,
     create::{BEAT, Progress, tail},
     distance::{self, Distances},
     files,
@@ -59,7 +59,7 @@ impl Startup<'_, '_> {
             let (log, exit) = distances.start(layout, &self.servers.patroni_bin.join("python3"))?;
             self.running.push(Running { daemon: distance::NAME.to_owned(), log, exit });
         }
-        within(&layout.target(LabMachine::Mon), || network::runtime()?.block_on(self.start()))??;
+        within(&layout.target(Machine::MON), || network::runtime()?.block_on(self.start()))??;
         Ok(inventory(layout, self.options))
     }
 
@@ -228,7 +228,7 @@ impl Startup<'_, '_> {
     /// Checks that Patroni has the requested version, because the inventory will name it.
     async fn check_version(&self, probe: &Probe) -> Result<(), LabError> {
         let asked = &self.options.patroni;
-        match probe.version(LabMachine::Pg1.into()).await {
+        match probe.version(Machine::PG1).await {
             Some(is) if is != *asked => Err(LabError::OtherPatroni {
                 asked: asked.clone(),
                 is,
@@ -312,8 +312,7 @@ fn has_leader(view: &LabView) -> Result<(), Pending> {
     match view.leader() {
         Some(leader) if ["running", "streaming"].contains(&&*leader.state) => Ok(()),
         leader => {
-            let host =
-                leader.and_then(|leader| Machine::named(&leader.name)).unwrap_or(LabMachine::Pg1.into());
+            let host = leader.and_then(|leader| Machine::named(&leader.name)).unwrap_or(Machine::PG1);
             Err(Pending { seen: view.words(), blame: ("patroni", host) })
         }
     }
@@ -329,7 +328,7 @@ fn streams(view: &LabView, nodes: &[Machine]) -> Result<(), Pending> {
                 && (view.leader() == Some(member) || view.streaming.contains(&member.name))
         })
     };
-    let late = nodes.iter().copied().find(|host| !well(host)).unwrap_or(LabMachine::Pg1.into());
+    let late = nodes.iter().copied().find(|host| !well(host)).unwrap_or(Machine::PG1);
     Err(Pending { seen: view.words(), blame: ("patroni", late) })
 }
 

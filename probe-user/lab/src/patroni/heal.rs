@@ -8,9 +8,7 @@ use rustix::process::Signal;
 use super::{
     config::SUPERUSER, etcd, haproxy, health::Probe, keepalived, machines::around_the_cluster, pgbouncer,
 };
-use crate::{
-    Lab, LabError, LabMachine, LabView, create::BEAT, layout::Machine, lifecycle, network, processes,
-};
+use crate::{Lab, LabError, LabView, create::BEAT, layout::Machine, lifecycle, network, processes};
 use netsplit_agent::host::within;
 use netsplit_model::cluster::Healed;
 
@@ -32,7 +30,7 @@ impl Lab {
         stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Healed, LabError> {
         let patience = patience.saturating_add(etcd::extra_patience(self.shape().etcd_timeouts));
-        within(&self.layout().target(LabMachine::Mon), || {
+        within(&self.layout().target(Machine::MON), || {
             network::runtime()?.block_on(async {
                 let probe = Probe::new(&self.shape());
                 self.start_missing(&probe, &mut repaired).await?;
@@ -108,8 +106,8 @@ impl Lab {
         repaired.extend(self.start_those_missing(&around_the_cluster(self.layout(), &self.shape()))?);
         let mut etcds = Vec::new();
         for host in &self.shape().etcd {
-            if self.pids_on(*host).etcd.is_none() {
-                self.start_etcd_on(*host)?;
+            if self.pids(*host).etcd.is_none() {
+                self.start_etcd(*host)?;
                 repaired.push(format!("started etcd on {host}"));
                 etcds.push(etcd::endpoint(*host));
             }
@@ -122,16 +120,16 @@ impl Lab {
             }
         }
         for &host in &probe.nodes {
-            if self.pids_on(host).patroni.is_none() {
-                self.start_patroni_on(host)?;
+            if self.pids(host).patroni.is_none() {
+                self.start_patroni(host)?;
                 repaired.push(format!("started Patroni on {host}"));
             } else {
                 repaired.extend(self.start_beside_patroni(host)?);
             }
         }
-        for host in self.shape().proxies().into_iter().filter(|host| self.pids_on(*host).haproxy.is_none()) {
-            self.start_haproxy_on(host)?;
-            repaired.push(if host == LabMachine::Ha.into() {
+        for host in self.shape().proxies().into_iter().filter(|host| self.pids(*host).haproxy.is_none()) {
+            self.start_haproxy(host)?;
+            repaired.push(if host == Machine::HA {
                 "started HAProxy".to_owned()
             } else {
                 format!("started HAProxy on {host}")

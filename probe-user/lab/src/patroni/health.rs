@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{Shape, haproxy, keepalived, pair};
-use crate::{HostStatus, Lab, LabError, LabMachine, LabStatus, layout::Machine, network::runtime};
+use crate::{HostStatus, Lab, LabError, LabStatus, layout::Machine, network::runtime};
 use netsplit_agent::host::within;
 use netsplit_model::{
     cluster::replayed_hosts,
@@ -294,13 +294,13 @@ impl Lab {
         let entry = SocketAddr::from((proxy.address, haproxy::PRIMARY_PORT));
         // A lost first packet is sent again after a second.
         let connect = || TcpStream::connect_timeout(&entry, 2 * Probe::ANSWER_TIMEOUT);
-        let connected = within(&self.layout().target(LabMachine::Mon), connect)?;
+        let connected = within(&self.layout().target(Machine::MON), connect)?;
         Ok(connected.err().map(|error| format!("clients cannot connect to HAProxy at {entry}: {error}")))
     }
 
     /// Asks Patroni for its list, from the observer's machine. The list is empty if no node answers.
     fn view_from_observer(&self, shape: &Shape) -> Result<LabView, LabError> {
-        within(&self.layout().target(LabMachine::Mon), || {
+        within(&self.layout().target(Machine::MON), || {
             Ok(runtime()?.block_on(Probe::new(shape).cluster()).unwrap_or_default())
         })?
     }
@@ -308,7 +308,7 @@ impl Lab {
     /// Returns the processes of a machine, and what Patroni's list says about it.
     fn patroni_host_status(&self, host: Machine, view: &LabView) -> HostStatus {
         let member = view.members.iter().find(|member| member.name == host.name);
-        let pids = self.pids_on(host);
+        let pids = self.pids(host);
         HostStatus {
             name: host.to_string(),
             address: host.address.to_string(),
@@ -358,11 +358,7 @@ mod tests {
             (vec![("pg1", "leader", "running", None), two, three], false),
             (vec![], false),
         ] {
-            assert_eq!(
-                view(&members).problems(&LabMachine::POSTGRES.map(Into::into), false).is_empty(),
-                healthy,
-                "{members:?}"
-            );
+            assert_eq!(view(&members).problems(&Machine::POSTGRES, false).is_empty(), healthy, "{members:?}");
         }
     }
 
@@ -386,7 +382,7 @@ mod tests {
             replica("pg2", "stopped", None),
             replica("pg3", "running", Some(2)),
         ];
-        let nodes = &LabMachine::POSTGRES.map(Into::into);
+        let nodes = &Machine::POSTGRES;
         let seen = LabView { streaming: Vec::new(), ..view(&members) };
         assert_eq!(
             seen.problems(nodes, false),

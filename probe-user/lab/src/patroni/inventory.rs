@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{Shape, config, etcd, haproxy, pgbouncer};
-use crate::{LabMachine, Layout, Options, layout::Machine};
+use crate::{Layout, Options, layout::Machine};
 use netsplit_model::cluster::{
     EtcdEndpoints, HaproxyEndpoints, Inventory, LabFacts, LogLocation, Node, Observer, PatroniSetup,
     Postgres, Timings,
@@ -36,11 +36,11 @@ pub(crate) fn inventory(layout: &Layout, options: &Options) -> Inventory {
 
 /// Returns the inventory of one cluster under Patroni.
 pub(crate) fn of_cluster(layout: &Layout, options: &Options, shape: &Shape) -> Inventory {
-    let entry = IpAddr::from(shape.entry(LabMachine::Ha.into()).address);
+    let entry = IpAddr::from(shape.entry(Machine::HA).address);
     let nodes = shape.nodes.iter().map(|&host| postgres_node(layout, shape, host)).collect();
     Inventory {
         namespace: config::NAMESPACE.to_owned(),
-        observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
+        observer: Some(Observer { transport: layout.target(Machine::MON) }),
         postgres: Some(Postgres {
             user: config::SUPERUSER.username.to_owned(),
             password: config::SUPERUSER.password.to_owned(),
@@ -70,7 +70,7 @@ pub(crate) fn of_cluster(layout: &Layout, options: &Options, shape: &Shape) -> I
 fn etcd_endpoints(layout: &Layout, shape: &Shape) -> EtcdEndpoints {
     let mut endpoints = EtcdEndpoints::at(shape.etcd.iter().copied().map(etcd::endpoint).collect());
     // `Inventory::with_lab_machines` knows the usual single member.
-    let is_usual = shape.etcd == [LabMachine::Dcs.into()] && shape.sites.is_empty();
+    let is_usual = shape.etcd == [Machine::DCS] && shape.sites.is_empty();
     if !is_usual {
         endpoints.on = shape.stores().map(|host| machine_without_postgres(layout, host)).collect();
     }

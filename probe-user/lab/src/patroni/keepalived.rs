@@ -7,7 +7,7 @@ use super::{
     daemon::Daemon,
     shape::{Follows, VIRTUAL_ADDRESS},
 };
-use crate::{LabError, LabMachine, Layout, Options, layout::Machine, network};
+use crate::{LabError, Layout, Options, layout::Machine, network};
 use netsplit_agent::host::look_up;
 use netsplit_model::{cluster::Timings, policy::Lookup};
 use netsplit_setup::find::program;
@@ -128,7 +128,7 @@ pub(crate) fn take_from_several(layout: &Layout, shape: &Shape) -> Result<Option
 
 /// Makes the clients' machine ask again who has the address. It may have learned an earlier holder.
 pub(crate) fn forget_holder(layout: &Layout) -> Result<(), LabError> {
-    network::forget_neighbour(&layout.target(LabMachine::Mon), VIRTUAL_ADDRESS)
+    network::forget_neighbour(&layout.target(Machine::MON), VIRTUAL_ADDRESS)
 }
 
 #[cfg(test)]
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn one_node_must_hold_the_address_and_without_haproxy_the_leader() {
-        let [pg1, pg2] = [LabMachine::Pg1, LabMachine::Pg2].map(Machine::from);
+        let [pg1, pg2] = [Machine::PG1, Machine::PG2];
         for (holders, follows, expected) in [
             (&[pg2][..], Follows::Haproxy, None),
             (&[pg1], Follows::Primary, None),

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::{Shape, etcd, health::Probe};
-use crate::{Lab, LabError, LabMachine, Options, layout::Machine, network};
+use crate::{Lab, LabError, Options, layout::Machine, network};
 use netsplit_agent::host::within;
 
 const BETWEEN_REQUESTS: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ impl Lab {
         let patience = options.patience + etcd::extra_patience(shape.etcd_timeouts);
         for candidate in options.machines_for_both_leaders().into_iter().cycle() {
             self.heal(options.patience, stop)?;
-            let seen = within(&self.layout().target(LabMachine::Mon), || {
+            let seen = within(&self.layout().target(Machine::MON), || {
                 network::runtime().map(|runtime| runtime.block_on(look_and_move(&shape, candidate)))
             })??;
             if seen == Some(Leaders::Together) {

@@ -12,9 +12,7 @@ use super::{
     Shape, config, daemon::Daemon, dnsmasq, etcd, haproxy, keepalived, pgbouncer, servers::Servers,
     shape::VIRTUAL_ADDRESS, watchdog,
 };
-use crate::{
-    EtcdMembers, Lab, LabError, LabMachine, Layout, Options, layout::Machine, lifecycle, network, processes,
-};
+use crate::{EtcdMembers, Lab, LabError, Layout, Options, layout::Machine, lifecycle, network, processes};
 use netsplit_model::cluster::{Inventory, Node, Target, lab_setting};
 
 /// The processes of one machine. `None` if the machine does not have the server, or it is not running.
@@ -29,11 +27,7 @@ pub struct Pids {
 
 impl Lab {
     /// Returns the processes of a machine. Each is checked to be in the machine's namespace.
-    pub fn pids(&self, host: LabMachine) -> Pids {
-        self.pids_on(host.into())
-    }
-
-    pub(crate) fn pids_on(&self, host: Machine) -> Pids {
+    pub fn pids(&self, host: Machine) -> Pids {
         let place = self.layout().on(host);
         Pids {
             patroni: self.pid(host, "patroni"),
@@ -49,12 +43,12 @@ impl Lab {
     }
 
     /// Sends a signal to a process if it runs on that machine, and returns whether it was sent.
-    pub fn signal(&self, host: LabMachine, pid: u32, signal: Signal) -> Result<bool, LabError> {
+    pub fn signal(&self, host: Machine, pid: u32, signal: Signal) -> Result<bool, LabError> {
         lifecycle::signal(&self.layout().target(host), pid, signal)
     }
 
     /// Kills every process of a machine, as a power cut does.
-    pub fn kill_host(&self, host: LabMachine) -> Result<(), LabError> {
+    pub fn kill_host(&self, host: Machine) -> Result<(), LabError> {
         let target = self.layout().target(host);
         processes::kill_all(std::slice::from_ref(&target))?;
         self.release_address(&target)
@@ -69,8 +63,8 @@ impl Lab {
     }
 
     /// Switches a machine off at one instant. No peer notices the end of its processes.
-    pub fn power_off(&self, host: LabMachine) -> Result<(), LabError> {
-        self.switch(host.into(), false)
+    pub fn power_off(&self, host: Machine) -> Result<(), LabError> {
+        self.switch(host, false)
     }
 
     pub(crate) fn switch(&self, host: Machine, on: bool) -> Result<(), LabError> {
@@ -81,13 +75,13 @@ impl Lab {
         }
         network::switch_power(&target, true)?;
         if shape.etcd.contains(&host) {
-            self.start_etcd_on(host)?;
+            self.start_etcd(host)?;
         }
         if shape.nodes.contains(&host) {
-            self.start_patroni_on(host)?;
+            self.start_patroni(host)?;
         }
         if shape.proxies().contains(&host) {
-            self.start_haproxy_on(host)?;
+            self.start_haproxy(host)?;
         }
         for daemon in around_the_cluster(self.layout(), &shape).iter().filter(|it| it.host == host) {
             self.start_if_missing(daemon)?;
@@ -96,17 +90,13 @@ impl Lab {
     }
 
     /// Starts Patroni on a node. Patroni starts PostgreSQL, or manages the one that already runs.
-    pub fn start_patroni(&self, host: LabMachine) -> Result<(), LabError> {
-        self.start_patroni_on(host.into())
-    }
-
-    pub(crate) fn start_patroni_on(&self, host: Machine) -> Result<(), LabError> {
-        self.start_pgbouncer_on(host)?;
-        self.start_only_patroni_on(host)
+    pub fn start_patroni(&self, host: Machine) -> Result<(), LabError> {
+        self.start_pgbouncer(host)?;
+        self.start_only_patroni(host)
     }
 
     /// Starts Patroni with its watchdog. A pgbouncer that a step has stopped stays stopped.
-    pub(crate) fn start_only_patroni_on(&self, host: Machine) -> Result<(), LabError> {
+    pub(crate) fn start_only_patroni(&self, host: Machine) -> Result<(), LabError> {
         let servers = self.servers()?;
         if self.has_watchdog() {
             self.start_if_missing(&watchdog::daemon(self.layout(), &servers, &self.shape(), host))?;
@@ -114,14 +104,14 @@ impl Lab {
         config::daemon(self.layout(), &servers, host).start(self.layout(), &servers).map(drop)
     }
 
-    pub(crate) fn start_pgbouncer_on(&self, host: Machine) -> Result<(), LabError> {
+    pub(crate) fn start_pgbouncer(&self, host: Machine) -> Result<(), LabError> {
         if self.shape().pgbouncer {
             self.start_if_missing(&pgbouncer::daemon(self.layout(), host))?;
         }
         Ok(())
     }
 
-    pub(crate) fn start_keepalived_on(&self, host: Machine) -> Result<(), LabError> {
+    pub(crate) fn start_keepalived(&self, host: Machine) -> Result<(), LabError> {
         self.start_if_missing(&keepalived::daemon(self.layout(), host))
     }
 
@@ -164,11 +154,7 @@ impl Lab {
     }
 
     /// Starts the etcd member of a machine, with its existing data.
-    pub fn start_etcd(&self, host: LabMachine) -> Result<(), LabError> {
-        self.start_etcd_on(host.into())
-    }
-
-    pub(crate) fn start_etcd_on(&self, host: Machine) -> Result<(), LabError> {
+    pub fn start_etcd(&self, host: Machine) -> Result<(), LabError> {
         let servers = self.servers()?;
         etcd::member(self.layout(), &servers, &self.shape(), host).start(self.layout(), &servers).map(drop)
     }
@@ -177,7 +163,7 @@ impl Lab {
         Shape::of(&self.options())
     }
 
-    pub(crate) fn start_haproxy_on(&self, host: Machine) -> Result<(), LabError> {
+    pub(crate) fn start_haproxy(&self, host: Machine) -> Result<(), LabError> {
         let servers = self.servers()?;
         haproxy::daemon(self.layout(), &servers, host).start(self.layout(), &servers).map(drop)
     }
@@ -189,7 +175,7 @@ impl Lab {
 
     /// Returns the inventory of the lab's cluster, or of the first of two. They have the same settings.
     pub(crate) fn first_cluster(&self) -> Cow<'_, Inventory> {
-        self.inventory().cluster_of(LabMachine::Pg1.name())
+        self.inventory().cluster_of(Machine::PG1.name)
     }
 
     pub(crate) fn has_watchdog(&self) -> bool {
@@ -206,16 +192,7 @@ impl Lab {
     /// Returns a command with everything that it needs on a machine. `PATH` has PostgreSQL and Patroni first, and
     /// `psql`, `patronictl` and `etcdctl` need no arguments. On a PostgreSQL node `psql` uses the Unix socket;
     /// elsewhere it connects through `HAProxy` to the primary. Start the command inside the machine's namespace.
-    pub fn command(&self, host: LabMachine, program: &OsStr, args: &[OsString]) -> Result<Command, LabError> {
-        self.command_on(host.into(), program, args)
-    }
-
-    pub(crate) fn command_on(
-        &self,
-        host: Machine,
-        program: &OsStr,
-        args: &[OsString],
-    ) -> Result<Command, LabError> {
+    pub fn command(&self, host: Machine, program: &OsStr, args: &[OsString]) -> Result<Command, LabError> {
         let servers = self.servers()?;
         let mut path = OsString::from(servers.path());
         if let Some(old) = std::env::var_os("PATH") {
@@ -247,7 +224,7 @@ impl Lab {
         } else {
             let shape = self.shape();
             let site = shape.sites.iter().find(|site| site.machines().any(|own| own == host));
-            let proxy = site.and_then(|site| site.proxy).unwrap_or(LabMachine::Ha.into());
+            let proxy = site.and_then(|site| site.proxy).unwrap_or(Machine::HA);
             command
                 .env("PGHOST", shape.host(shape.entry(proxy)))
                 .env("PGPORT", shape.entry_port().to_string());

@@ -4,11 +4,11 @@ use std::{fs, path::PathBuf};
 
 use super::{Shape, dnsmasq, keepalived, pgbouncer};
 use crate::{LabError, Options};
+pub(crate) use netsplit_host::User;
 use netsplit_model::{
     cluster::lab_setting::{POSTGRES, postgres_major},
     private::Owner,
 };
-pub(crate) use netsplit_host::User;
 use netsplit_setup::{
     find::{postgres_bin, postgres_bin_of, program},
     patroni::{FOLDER, bin as patroni_bin},

@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use serde_json::{Map, Value, json};
 
 use super::{Shape, shape::Follows};
-use crate::{LabMachine, layout::Machine};
+use crate::layout::Machine;
 use netsplit_model::cluster::{Client, LabFacts, PatroniSetup, Timings, lab_setting, merge};
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -101,7 +101,7 @@ impl Settings {
     pub(crate) fn client(&self, shape: &Shape) -> Option<Client> {
         let is_by_haproxy = !self.lists_hosts() && shape.virtual_address != Some(Follows::Primary);
         let is_usual = is_by_haproxy && !shape.has_names && self.connect_timeout().is_none();
-        (!is_usual).then(|| Client { connect: self.route(shape, LabMachine::Ha.into()), from: None })
+        (!is_usual).then(|| Client { connect: self.route(shape, Machine::HA), from: None })
     }
 
     pub(crate) fn is_pooled(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use super::{config, dnsmasq, haproxy, pgbouncer};
 use crate::{
-    EtcdMembers, LabMachine, Options, Settings,
+    EtcdMembers, Options, Settings,
     layout::Machine,
     sites::{self, LabSite},
 };
@@ -57,11 +57,9 @@ impl Shape {
         let etcd = match (value(ETCD), options.etcd) {
             (Some(names), _) => named(names).collect(),
             (None, _) if !sizes.is_empty() => Machine::stores().take(sizes.len()).collect(),
-            (None, EtcdMembers::One) => vec![LabMachine::Dcs.into()],
+            (None, EtcdMembers::One) => vec![Machine::DCS],
             (None, EtcdMembers::Three) if is_pooled && nodes.len() > 2 => nodes.clone(),
-            (None, EtcdMembers::Three) => {
-                nodes.iter().copied().chain([LabMachine::Dcs.into()]).take(3).collect()
-            }
+            (None, EtcdMembers::Three) => nodes.iter().copied().chain([Machine::DCS]).take(3).collect(),
         };
         let mut shape = Self {
             nodes,
@@ -120,7 +118,7 @@ impl Shape {
     pub(crate) fn proxies(&self) -> Vec<Machine> {
         let of_sites = self.sites.iter().filter_map(|site| site.proxy);
         match self.virtual_address {
-            None => [LabMachine::Ha.into()].into_iter().chain(of_sites).collect(),
+            None => [Machine::HA].into_iter().chain(of_sites).collect(),
             Some(Follows::Haproxy) => self.nodes.clone(),
             Some(Follows::Primary) => Vec::new(),
         }
@@ -153,7 +151,7 @@ impl Shape {
     }
 
     pub(crate) fn machines(&self) -> Vec<Machine> {
-        let always = [LabMachine::Dcs, LabMachine::Ha, LabMachine::Mon].map(Machine::from);
+        let always = [Machine::DCS, Machine::HA, Machine::MON];
         let mut servers = self.servers();
         servers.extend(self.sites.iter().flat_map(|site| site.proxy.into_iter().chain(site.client)));
         servers.extend(self.has_names.then_some(Machine::DNS));

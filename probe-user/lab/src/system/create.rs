@@ -11,7 +11,7 @@ use super::{
     servers::{named, runs},
 };
 use crate::{
-    LabError, LabMachine, Layout, StartupStage,
+    LabError, Layout, Machine, StartupStage,
     create::{BEAT, Progress, tail},
     distance::Distances,
     files, network,
@@ -52,7 +52,7 @@ pub(crate) fn create(
     let of_clients: Vec<_> = sites.iter().filter_map(|site| site.client).collect();
     // A lab finds its machines by their folders.
     of_clients.iter().try_for_each(|host| files::make_folder(user, &layout.folder(host.name)))?;
-    network::create(layout, &[&nodes[..], &[LabMachine::Mon.into()], &of_clients].concat())?;
+    network::create(layout, &[&nodes[..], &[Machine::MON], &of_clients].concat())?;
     if let Some(distances) = Distances::of(&options.set, &nodes, &sites) {
         let python = find::program("python3").ok_or_else(|| LabError::NoStart {
             what: "a round trip between sites needs python3".to_owned(),

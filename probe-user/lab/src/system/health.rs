@@ -12,7 +12,7 @@ use super::{
     servers::{named, runs},
     sql,
 };
-use crate::{HostStatus, LabError, LabMachine, LabStatus, create::BEAT};
+use crate::{HostStatus, LabError, LabStatus, Machine, create::BEAT};
 use netsplit_agent::{
     Local,
     host::{Ended, Process, Shell},
@@ -45,7 +45,7 @@ impl SystemLab<'_> {
         let mut of_all: Vec<_> =
             at_once(&self.cluster.nodes, |node| self.ready(node)).into_iter().flatten().collect();
         if self.cluster.profile().knows(Server::Postgres) {
-            of_all.extend(sql::ask(&self.cluster, &self.layout.target(LabMachine::Mon)));
+            of_all.extend(sql::ask(&self.cluster, &self.layout.target(Machine::MON)));
         }
         let view = |group: &Inventory| {
             let own: Vec<_> = roles(group).into_iter().map(|(node, role)| seen_on(&node, role)).collect();
@@ -106,7 +106,7 @@ impl SystemLab<'_> {
         let views = self.health().views;
         let roles = views.iter().take(1).flat_map(|view| view.roles.iter());
         let roles = roles.map(|(node, role)| (node.to_owned(), role.clone())).collect();
-        let machines = self.cluster.nodes.iter().cloned().chain(self.machine(LabMachine::Mon.name()));
+        let machines = self.cluster.nodes.iter().cloned().chain(self.machine(Machine::MON.name));
         let hosts = machines.map(|node| {
             let pid = |server| Process::of(server, &node).ok().map(|process| process.pid());
             HostStatus {

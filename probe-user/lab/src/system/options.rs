@@ -1,7 +1,7 @@
 //! The options of a system's lab, and the inventory that follows from them.
 
 use crate::{
-    LabError, LabMachine, Layout,
+    LabError, Layout,
     layout::Machine,
     postgres,
     sites::{self, LabSite},
@@ -108,7 +108,7 @@ impl SystemOptions {
         });
         let nodes = nodes.collect();
         Inventory {
-            observer: Some(Observer { transport: layout.target(LabMachine::Mon) }),
+            observer: Some(Observer { transport: layout.target(Machine::MON) }),
             postgres: has_postgres.then(|| Postgres {
                 user: "postgres".to_owned(),
                 password: "netsplit".to_owned(),

@@ -8,7 +8,7 @@ use std::{
 };
 
 use crate::{
-    LabError, LabMachine, Layout,
+    LabError, Layout,
     layout::Machine,
     network,
     processes::{self, Exit},
@@ -30,7 +30,7 @@ impl<'l> SystemLab<'l> {
 
     /// Returns a node, or the machine of the observer or of a site's client.
     pub(crate) fn machine(&self, name: &str) -> Option<Node> {
-        let host = Machine::client_hosts().chain([LabMachine::Mon.into()]).find(|host| host.name == name);
+        let host = Machine::client_hosts().chain([Machine::MON]).find(|host| host.name == name);
         let node = self.cluster.nodes.iter().find(|node| node.name == name);
         node.cloned()
             .or_else(|| host.map(|host| Node::new(name, self.layout.on(host).target, host.address.into())))

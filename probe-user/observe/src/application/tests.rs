@@ -287,8 +287,7 @@ fn rounds_forgive_a_pool_only_if_its_failures_end() {
         let shop = Shop::with(&[]);
         let shell = Route::default().shell(&shop.cluster, &shop.order());
         let probe =
-            super::probe::Probe::new(ProbeBy::Url(url), LONG, shell, crate::http_client(), true)
-                .unwrap();
+            super::probe::Probe::new(ProbeBy::Url(url), LONG, shell, crate::http_client(), true).unwrap();
         let pool = super::pool::Pool { application: "shop".to_owned(), probe: &probe };
         assert_eq!(netsplit_host::block_on(pool.after_the_recovery(16, within)).unwrap().failed, failed);
     }

@@ -14,6 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use netsplit_host::ephemeral_ports;
 use netsplit_host::{has_address, is_here, within};
 use netsplit_model::{
     agent::{Connection, RefusalReason, Refused, Side, StopCheck, Transport},
@@ -21,7 +22,6 @@ use netsplit_model::{
     cluster::{Inventory, Target},
     policy::{Found, Protocol},
 };
-use netsplit_host::ephemeral_ports;
 pub use packets::Capture;
 pub use sockets::{congested_ports, listening, listening_beside, udp_ports};
 
@@ -70,7 +70,8 @@ pub fn used_ports(on: &Target, protocol: Protocol) -> Result<Found, Refused> {
 /// Watches the network namespace of the calling thread.
 fn watch_here(machine: &str, span: Duration, stop: &StopCheck<'_>) -> io::Result<Vec<Connection>> {
     let (mut capture, end) = (Capture::open()?, Instant::now() + span);
-    let mut datagrams = Datagrams { ephemeral: ephemeral_ports().unwrap_or(32_768..=60_999), seen: HashSet::new() };
+    let mut datagrams =
+        Datagrams { ephemeral: ephemeral_ports().unwrap_or(32_768..=60_999), seen: HashSet::new() };
     let mut own = HashMap::new();
     let mut is_own =
         |address: IpAddr| *own.entry(address).or_insert_with(|| has_address(address).unwrap_or_default());
@@ -101,7 +102,6 @@ fn watch_here(machine: &str, span: Duration, stop: &StopCheck<'_>) -> io::Result
 fn is_for_many(address: IpAddr) -> bool {
     address.is_multicast() || matches!(address, IpAddr::V4(own) if own.octets()[3] == 255 )
 }
-
 
 /// Tells the requests among datagrams from their answers.
 struct Datagrams {

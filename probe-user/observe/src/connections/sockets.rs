@@ -58,7 +58,6 @@ fn openings(table: &[TcpNetEntry]) -> Vec<Opening> {
     all.iter().copied().filter(|one| listening.contains(&one.to.port()) || !is_unclear(one)).collect()
 }
 
-
 #[cfg(test)]
 mod tests {
     use std::net::{TcpListener, TcpStream};

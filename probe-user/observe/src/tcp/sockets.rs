@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use procfs::{net::TcpState, process::FDTarget};
 use libc::{c_int, socklen_t};
+use procfs::{net::TcpState, process::FDTarget};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use super::give_up::{Details, Keepalive, RTO_MIN, Socket, State};

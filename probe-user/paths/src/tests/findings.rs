@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::Cause;
+use netsplit_fakes::haproxy_config;
 use netsplit_model::{
     cluster::Server,
     paths::{CheckAnswer, ClientCertificate, LocalLogin, ProxyChecks, ServerCheck},
@@ -281,7 +282,7 @@ fn a_proxy_must_run_and_be_admitted() {
 #[test]
 fn a_backend_that_a_template_writes_needs_each_node() {
     let mut world = World::with_proxy("");
-    world.on("ha").haproxies = vec![HaproxyConfig::parse("listen db\nbind *:5000\nserver one 10.0.0.1:5432")];
+    world.on("ha").haproxies = vec![haproxy_config("listen db\nbind *:5000\nserver one 10.0.0.1:5432")];
     assert_eq!(world.drops(&["ha db3:5432"]).findings(), ["ha db3:5432 timed-out"]);
 }
 
@@ -319,9 +320,9 @@ fn a_backup_proxy_must_have_the_port_of_the_virtual_address() {
     let client = "client = { from = 'ssh:app', connect = 'host=10.0.0.50 port=5000' }";
     let mut world = World::patroni(&format!("{proxies}{client}"), &json!({}));
     let config = format!("{HAPROXY_CFG}server three 10.0.0.3:5432");
-    world.on("ha").haproxies = vec![HaproxyConfig::parse(&config)];
+    world.on("ha").haproxies = vec![haproxy_config(&config)];
     world.on("ha").addresses.push(ip(50));
-    world.on("spare").haproxies = vec![HaproxyConfig::parse(&config.replace("5000", "5001"))];
+    world.on("spare").haproxies = vec![haproxy_config(&config.replace("5000", "5001"))];
     world.on("spare").listening = vec![(ip(5), 5001).into()];
     assert_eq!(
         world.meets(&["ssh:app spare:5000"], &Outcome::Reset).findings(),
@@ -376,10 +377,10 @@ fn the_next_holder_of_an_address_must_serve_it() {
     );
 
     let mut by_http = world();
-    by_http.on("db2").haproxies = vec![HaproxyConfig::parse(&format!("defaults\nmode http\n{HAPROXY_CFG}"))];
+    by_http.on("db2").haproxies = vec![haproxy_config(&format!("defaults\nmode http\n{HAPROXY_CFG}"))];
     assert_eq!(by_http.findings(), ["ssh:app db2:5000 unreachable"]);
     let with_readers = format!("{HAPROXY_CFG}mode http\nlisten reads\nbind *:5001\nserver one 10.0.0.1:5432");
-    by_http.on("db2").haproxies = vec![HaproxyConfig::parse(&with_readers)];
+    by_http.on("db2").haproxies = vec![haproxy_config(&with_readers)];
     by_http.on("db2").listening.push((ip(2), 5001).into());
     assert_eq!(by_http.findings(), ["ssh:app db2:5000 unreachable"]);
 

@@ -1,6 +1,7 @@
 //! Where the logins of applications are tried, and what their outcomes mean.
 
 use super::*;
+use netsplit_fakes::haproxy_config;
 use netsplit_model::paths::Handshake;
 
 const APP: &str = "client = { from = 'ssh:app', connect = 'host=10.0.0.4 port=5000 user=app dbname=shop' }";
@@ -9,7 +10,7 @@ const APP: &str = "client = { from = 'ssh:app', connect = 'host=10.0.0.4 port=50
 pub(super) fn behind_proxy(port: u16) -> World {
     let mut world = World::patroni(&format!("{PROXY}{APP}"), &json!({}));
     let config = format!("{HAPROXY_CFG}server three 10.0.0.3:5432").replace("5432", &port.to_string());
-    world.on("ha").haproxies = vec![HaproxyConfig::parse(&config)];
+    world.on("ha").haproxies = vec![haproxy_config(&config)];
     world
 }
 

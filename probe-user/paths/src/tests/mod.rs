@@ -18,8 +18,9 @@ use std::{collections::BTreeMap, net::IpAddr};
 use serde_json::{Value, json};
 
 use crate::{KnownCluster, Need, PathResult, PathState, PathsResult, judge, needs, whole_logins};
+use netsplit_fakes::haproxy_config;
 use netsplit_model::{
-    cluster::{HaproxyConfig, Inventory, Store},
+    cluster::{Inventory, Store},
     consequence::Consequence,
     events::{Standbys, Streaming},
     libpq,
@@ -156,7 +157,7 @@ impl World {
 
     fn with_proxy(last_server: &str) -> Self {
         let mut world = Self::patroni(PROXY, &json!({}));
-        world.on("ha").haproxies = vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}{last_server}"))];
+        world.on("ha").haproxies = vec![haproxy_config(&format!("{HAPROXY_CFG}{last_server}"))];
         world
     }
 
@@ -178,7 +179,7 @@ impl World {
         let mut world = Self::patroni(&tables, &json!({}));
         for node in ["db1", "db2", "db3"] {
             world.on(node).haproxies =
-                vec![HaproxyConfig::parse(&format!("{HAPROXY_CFG}server three 10.0.0.3:5432"))];
+                vec![haproxy_config(&format!("{HAPROXY_CFG}server three 10.0.0.3:5432"))];
         }
         world.on("db1").addresses.push(ip(50));
         world

@@ -14,15 +14,17 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
 };
 
-use netsplit_tls::provider;
+use netsplit_observe::crypto_provider;
 
 pub(crate) const SAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/src/samples");
 
 fn with_sample() -> ServerConfig {
     let cert = CertificateDer::from_pem_slice(&fs::read(format!("{SAMPLES}/v1.crt")).unwrap()).unwrap();
     let key = PrivateKeyDer::from_pem_slice(&fs::read(format!("{SAMPLES}/ec.key")).unwrap()).unwrap();
-    let both =
-        rustls::sign::CertifiedKey::new(vec![cert], crypto_provider().key_provider.load_private_key(key).unwrap());
+    let both = rustls::sign::CertifiedKey::new(
+        vec![cert],
+        crypto_provider().key_provider.load_private_key(key).unwrap(),
+    );
     let config =
         ServerConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions().unwrap();
     config.with_no_client_auth().with_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(both)))

@@ -20,8 +20,8 @@ use netsplit_model::{
     endpoint::HttpEndpoint,
 };
 use netsplit_observe::ObserveError;
-use netsplit_tls::{Tls, TlsPaths};
 use netsplit_observe::http_client;
+use netsplit_tls::{Tls, TlsPaths};
 
 /// The fix for a server whose certificate netsplit does not accept.
 pub(crate) const UNVERIFIED: &str = "name the server's authority as `cacert` in [tls], and add its name to `host_names` of a node or \
@@ -196,8 +196,7 @@ impl Resolve for Resolver {
 
 /// Returns the settings of every HTTP client.
 pub(crate) fn http(tls: Option<&Tls>) -> ClientBuilder {
-    let builder =
-        http_client().dns_resolver(Arc::new(Resolver));
+    let builder = http_client().dns_resolver(Arc::new(Resolver));
     match tls {
         Some(tls) => builder.tls_backend_preconfigured(tls.config()),
         None => builder,

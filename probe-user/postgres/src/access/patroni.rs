@@ -7,7 +7,7 @@ use std::{
 };
 
 use super::{Operator, Owner, SYSTEM_AUTHORITIES, connect::variable_of, python};
-use netsplit_host::{ConfigError, PatroniConfig, Process, environment_of, User, status_of, path_on};
+use netsplit_host::{ConfigError, PatroniConfig, Process, User, environment_of, path_on, status_of};
 use netsplit_model::{
     cluster::{Node, Server, Target},
     endpoint::HttpEndpoint,

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::access::{Operator, Owner, as_owner, connect_to_socket};
 use netsplit_cut::probe::{open_connection, try_port};
-use netsplit_host::{Process, descendants_of, status_of, path_on, within};
+use netsplit_host::{Process, descendants_of, path_on, status_of, within};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     at_once,

@@ -25,6 +25,7 @@ use crate::{
     },
     observe::fakes::{LOGGED_IN, gateway},
 };
+use netsplit_fakes::haproxy_config;
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
     cluster::{HaproxyConfig, Node, Target},
@@ -324,7 +325,7 @@ fn without_a_socket_the_page_counts_if_it_has_each_server_in_service() {
             assert!(peer.read(&mut request).unwrap() > 0 && request.starts_with(b"GET /;csv "));
             write!(peer, "HTTP/1.0 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
         });
-        let config = HaproxyConfig::parse(&format!(
+        let config = haproxy_config(&format!(
             "listen stats\nmode http\nbind {at}\nstats uri /\nlisten p\nbind *:5000\nserver a 10.0.0.1:5432\nserver b 10.0.0.2:5432"
         ));
         let checks = super::checks::read(&here(), &[config]);

@@ -1,6 +1,6 @@
 //! Why the RTO is only a lower bound. A run has that as a type. **Invariant: only a result from a file is decoded, and only here.**
 //!
-//! [`Figure`] is released and cannot gain a field, so the words that this file matches are a part of a result's format.
+//! A stored [`Figure`] has the reason only in words, so the words that this file matches are a part of a result's format.
 
 use super::{Accepted, Figure, Figures};
 use crate::OutageEnd;

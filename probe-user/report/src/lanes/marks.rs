@@ -8,7 +8,7 @@ use super::{
 use crate::{
     Tone, kubernetes,
     lane_input::MarkPlace,
-    line_on,
+    line_of,
     system::{self, StoreElection},
     trace,
 };
@@ -34,7 +34,7 @@ pub(super) fn place(lanes: &mut [Lane], record: &Record<'_>, transitions: &[Tran
         else {
             continue;
         };
-        let shown = line_on(record.system, transition);
+        let shown = line_of(record.system, transition);
         let event = trace::of_transition(record.events, transition);
         lane.marks.push(Mark {
             at_s: transition.at_s,

@@ -4,7 +4,7 @@ use super::document::{RunData, event_link};
 use crate::{
     Line, Tone,
     document::{Block, Column, Table, Text},
-    line_on, system,
+    line_of, system,
     timeline::{signed, timeline},
     trace,
 };
@@ -50,7 +50,7 @@ fn behind<'a>(run: &RunData<'a>) -> Vec<(Line, &'a Event)> {
     let transitions = run.result.transitions.iter().filter(|one| one.group.is_none() || one.group == first);
     let mut behind: Vec<_> = transitions
         .filter_map(|one| {
-            Some((line_on(system::kind_of(run.result), one), trace::of_transition(run.ordered, one)?))
+            Some((line_of(system::kind_of(run.result), one), trace::of_transition(run.ordered, one)?))
         })
         .collect();
     for one in timeline(run.result).into_iter().filter(|one| one.subject == "scenario") {

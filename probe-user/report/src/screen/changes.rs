@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::{Tone, line_on, screen::system};
+use crate::{Tone, line_of, screen::system};
 use netsplit_judge::record::Transition;
 use netsplit_model::{
     clock::BootInstant,
@@ -25,7 +25,7 @@ pub(super) struct ChangeRow {
 
 impl ChangeRow {
     pub(super) fn of(kind: SystemKind, transition: &Transition) -> Self {
-        let line = line_on(kind, transition);
+        let line = line_of(kind, transition);
         Self { at: transition.at, tone: line.tone, subject: line.subject, text: line.text }
     }
 }

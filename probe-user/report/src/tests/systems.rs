@@ -8,7 +8,7 @@ use crate::{
     Paint, exposition,
     junit::junit,
     lanes::{lane_of, lanes},
-    line_on,
+    line_of,
     prometheus::Dialect,
     terminal,
     tests::html,
@@ -241,7 +241,7 @@ fn every_kind_of_change_has_words_and_a_lane() {
     for kind in kinds {
         let what = serde_json::from_value(json!(kind["const"])).unwrap();
         let change = Transition::new(BootInstant::default(), 0.0, "", what, None, None);
-        assert!(!line_on(SystemKind::Patroni, &change).text.starts_with(&format!("{what:?}")), "{what:?}");
+        assert!(!line_of(SystemKind::Patroni, &change).text.starts_with(&format!("{what:?}")), "{what:?}");
         assert!(lane_of(SystemKind::Patroni, &change).is_some(), "{what:?}");
     }
 }

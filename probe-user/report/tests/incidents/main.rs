@@ -12,13 +12,12 @@ use std::io;
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
-    process::Command,
 };
 
+use flate2::read::GzDecoder;
 use netsplit_judge::verdict::{RunResult, rebuild};
 use netsplit_model::events::Event;
 use netsplit_report::{Paint, closing};
-use flate2::read::GzDecoder;
 use serde::Deserialize;
 
 /// The incidents whose reason the summary does not name.

@@ -26,6 +26,7 @@ use crate::{
 };
 use netsplit_agent::cut::watch_enforcement;
 use netsplit_judge::verdict::warnings::{UnusedRule, of_cut};
+use netsplit_model::agent::CutNodes;
 use netsplit_model::{
     agent::{Agent, RefusalReason, Request, TO_THE_END},
     clock::wait_until,
@@ -94,7 +95,7 @@ impl During {
             wait_until(LAST_LOOK, GLANCE, || watch.is_finished() || self.interrupt.came());
             (
                 status,
-                agent.call(Request::Revert(cut.id.clone()), TO_THE_END),
+                agent.call(Request::Revert(cut.id.clone(), CutNodes::All), TO_THE_END),
                 watch.join().unwrap_or_default(),
             )
         });

@@ -15,7 +15,7 @@ use netsplit_judge::{
     scenario::Scenario,
 };
 use netsplit_model::{clock::BootInstant, system::SystemKind};
-use netsplit_report::{Line, Paint, Tone, is_main, line_on, signed};
+use netsplit_report::{Line, Paint, Tone, is_main, line_of, signed};
 
 /// The output on stderr.
 pub(in crate::cli) struct ProgressOutput {
@@ -69,7 +69,7 @@ impl ProgressOutput {
         kind: SystemKind,
         transition: &Transition,
     ) {
-        let Line { tone, subject, text, .. } = line_on(kind, transition);
+        let Line { tone, subject, text, .. } = line_of(kind, transition);
         let at = zero.map_or_default(|zero| signed(transition.at.seconds_after(zero)) + " s");
         self.say_painted(|paint| {
             let (symbol, text) = (paint.tone(tone.symbol(), tone), paint.tone(&text, tone));

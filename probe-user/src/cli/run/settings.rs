@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::reserve::no_run;
 use crate::{
-    agents::{agent_on, discover_chosen},
+    agents::{agent_on, discover},
     cli::output::say,
 };
 use netsplit_judge::scenario::PreparedScenario;
@@ -66,10 +66,10 @@ pub(in crate::cli) fn complete<'p>(
 fn settings_of(node: &Node, reserved: Option<&dyn Agent>) -> Result<PatroniSetup, String> {
     let (place, choice) = (&node.transport, PatroniChoice::of(node));
     let found = if let Some(agent) = reserved {
-        discover_chosen(agent, place, &choice)
+        discover(agent, place, &choice)
     } else {
         say(&format!("asking Patroni on {} for settings that the inventory lacks", node.name));
-        agent_on(&[place], None).and_then(|agent| discover_chosen(&*agent, place, &choice))
+        agent_on(&[place], None).and_then(|agent| discover(&*agent, place, &choice))
     };
     let Discovered { cluster, refusal, .. } = found.map_err(|refused| in_a_line(&refused))?;
     match refusal {

@@ -309,7 +309,7 @@ mod tests {
                 .map(|(name, place, last)| Node::new(name, target(place), [10, 0, 0, last].into()));
             let observer = named.map(|place| Observer { transport: target(place) });
             let inventory = Inventory { observer, ..Inventory::new("main", Timings::DEFAULT, nodes.into()) };
-            inventory.save(&file).unwrap();
+            netsplit_fakes::save_inventory(&inventory, &file);
             assert_eq!(
                 Inventory::load(&file).map(with_observer).unwrap().observed_from(),
                 &target(expected),

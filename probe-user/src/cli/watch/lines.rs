@@ -20,7 +20,7 @@ use crate::cli::{interrupt::Interrupt, output::say};
 use netsplit_judge::record::Transition;
 use netsplit_model::visible::visible;
 use netsplit_report::{
-    Line, line_on,
+    Line, line_of,
     screen::{ClusterState, CutRow, Now, ScreenLook},
 };
 
@@ -70,7 +70,7 @@ pub(super) fn print(
         }
         let now = now();
         for transition in feed.take_in(&now) {
-            let line = line_on(feed.seen.cluster().kind(), &transition);
+            let line = line_of(feed.seen.cluster().kind(), &transition);
             outlet.put(&match format {
                 Format::Table => text(&transition, &line, look, &now),
                 Format::Json => json(&transition, line, &now)?,

@@ -2,7 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test ends where its surroundings fail it")]
 
+mod cluster;
 pub mod datapath;
 pub mod host;
 pub mod observers;
 pub mod terminal;
+
+pub use cluster::{haproxy_config, save_inventory};

@@ -4,7 +4,6 @@ use std::io;
 use std::{
     fs::{self, File},
     path::Path,
-    process::Command,
 };
 
 use flate2::read::GzDecoder;

@@ -104,7 +104,7 @@ impl SimulatedAgent<'_> {
                 }
                 world.out.schedule.begin(&world.case.disturbances, true, world.out.now);
             }),
-            Request::Prepare(request) => {
+            Request::Prepare(request, _) => {
                 *lock(&self.prepared) = Some(*request);
                 return Ok(Answer::Prepared("c0ffee".parse().expect("a good id")));
             }
@@ -114,7 +114,7 @@ impl SimulatedAgent<'_> {
             }
             Request::Follow { .. } if world.case.script.late_hit().is_some() => {}
             Request::Follow { .. } => world.each(World::hit),
-            Request::Revert(_) => return revert(world),
+            Request::Revert(..) => return revert(world),
             Request::Act(action) => return Ok(Answer::Outcome(act(world, &action))),
             Request::PutBack => return Ok(Answer::PutBack(put_back(world))),
             Request::ReadIds { node, run, .. } => return read_ids(world, place(&node), &run),

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_lab::{Lab, LabError, LabMachine, Layout, Options};
+use netsplit_lab::{Lab, LabError, Layout, Machine, Options};
 use rustix::{
     mount::{MountPropagationFlags, UnmountFlags, mount_change, unmount},
     process::Signal,
@@ -92,7 +92,7 @@ fn missing_servers_are_named_with_a_fix() {
 fn an_interrupted_start_cleans_up() {
     let name = Name::new("int");
     let mut up = name.netsplit("up").stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
-    let patroni = Layout::of(&name.0).pid_file(LabMachine::Pg3, "patroni");
+    let patroni = Layout::of(&name.0).pid_file(Machine::PG3, "patroni");
     poll_until("Patroni is started", || patroni.exists());
     signal(up.id(), Signal::TERM);
     assert_eq!(up.wait().unwrap().code(), Some(130));
@@ -105,17 +105,17 @@ fn the_remains_of_a_killed_start_are_recognised_and_removed() {
     let name = Name::new("kill");
     let mut up = name.netsplit("up").stderr(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
     let layout = Layout::of(&name.0);
-    poll_until("Patroni is started", || layout.pid_file(LabMachine::Pg3, "patroni").exists());
+    poll_until("Patroni is started", || layout.pid_file(Machine::PG3, "patroni").exists());
     up.kill().unwrap();
     up.wait().unwrap();
 
     assert!(matches!(Lab::open(&name.0), Err(LabError::Remains(_))));
     // The lab is damaged further: an administrator has deleted a namespace and a machine's files by hand.
-    let namespace = layout.target(LabMachine::Mon).namespace_path();
+    let namespace = layout.target(Machine::MON).namespace_path();
     let mut ip = Command::new("ip");
     ip.args(["netns", "delete"]).arg(namespace.file_name().unwrap());
     assert!(ip.status().unwrap().success());
-    fs::remove_dir_all(layout.home(LabMachine::Ha)).unwrap();
+    fs::remove_dir_all(layout.home(Machine::HA)).unwrap();
 
     let down = name.netsplit("down").output().unwrap();
     assert_eq!(down.status.code(), Some(0), "{down:?}");
@@ -146,7 +146,7 @@ fn a_namespace_of_another_program_hides_none_of_the_labs() {
         let mut up = name.netsplit("up");
         let mut up = up.args(["--patroni", name.0.as_str()]).stderr(Stdio::null()).spawn().unwrap();
         let layout = Layout::of(&name.0);
-        poll_until("Patroni is started", || layout.pid_file(LabMachine::Pg3, "patroni").exists());
+        poll_until("Patroni is started", || layout.pid_file(Machine::PG3, "patroni").exists());
         up.kill().unwrap();
         up.wait().unwrap();
 

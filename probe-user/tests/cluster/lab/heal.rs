@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_lab::{EtcdMembers, Lab, LabError, LabMachine, Options};
+use netsplit_lab::{EtcdMembers, Lab, LabError, Machine, Options};
 use netsplit_model::cluster::LocalConnection;
 use rustix::process::Signal;
 
@@ -20,7 +20,7 @@ fn heal(lab: &Lab) -> Vec<String> {
     healed.repaired
 }
 
-fn ip(lab: &Lab, host: LabMachine, words: &[&str]) {
+fn ip(lab: &Lab, host: Machine, words: &[&str]) {
     let target = lab.layout().target(host).namespace_path();
     let namespace = target.file_name().unwrap().to_str().unwrap();
     let mut ip = Command::new("ip");
@@ -33,21 +33,21 @@ fn a_lab_is_repaired_after_scenarios_and_says_what_was_wrong() {
     let lab = name.up(&name.fast());
 
     // A healthy lab is not changed, and that takes no time.
-    let pids = LabMachine::ALL.map(|host| lab.pids(host));
+    let pids = Machine::USUAL.map(|host| lab.pids(host));
     let healed = lab.heal(PATIENCE, &|| false).unwrap();
     assert_eq!(healed.repaired, [""; 0]);
     assert!(healed.took < Duration::from_secs(3), "{healed:?}");
-    assert_eq!(LabMachine::ALL.map(|host| lab.pids(host)), pids);
+    assert_eq!(Machine::USUAL.map(|host| lab.pids(host)), pids);
 
     // A paused Patroni, a paused PostgreSQL and a dead HAProxy at the same time.
-    let leader = LabMachine::named(&lab.status().unwrap().leader.unwrap()).unwrap();
-    let [one, other] = *LabMachine::POSTGRES.into_iter().filter(|host| *host != leader).collect::<Vec<_>>()
+    let leader = Machine::named(&lab.status().unwrap().leader.unwrap()).unwrap();
+    let [one, other] = *Machine::POSTGRES.into_iter().filter(|host| *host != leader).collect::<Vec<_>>()
     else {
         panic!("three nodes")
     };
     lab.signal(one, lab.pids(one).patroni.unwrap(), Signal::STOP).unwrap();
     lab.signal(other, lab.pids(other).postmaster.unwrap(), Signal::STOP).unwrap();
-    lab.kill_host(LabMachine::Ha).unwrap();
+    lab.kill_host(Machine::HA).unwrap();
     let resumed = heal(&lab);
     let mut expected = vec![format!("resumed Patroni on {one}"), format!("resumed PostgreSQL on {other}")];
     expected.sort();
@@ -65,7 +65,7 @@ fn a_lab_is_repaired_after_scenarios_and_says_what_was_wrong() {
     // In maintenance mode, Patroni does not restart a PostgreSQL that stopped. Here, etcd is down for a moment, too.
     assert!(name.exec("mon", &["patronictl", "pause", "--wait"]).status.success());
     lab.signal(one, lab.pids(one).postmaster.unwrap(), Signal::INT).unwrap();
-    lab.kill_host(LabMachine::Dcs).unwrap();
+    lab.kill_host(Machine::DCS).unwrap();
     assert_eq!(heal(&lab), ["started etcd on dcs", "ended maintenance mode"]);
     assert_eq!(heal(&lab), [""; 0]);
     assert!(lab.pids(one).postmaster.is_some());
@@ -77,7 +77,7 @@ fn a_lab_is_repaired_after_scenarios_and_says_what_was_wrong() {
 /// lags.
 fn a_replica_that_lacks_what_was_written_is_waited_for(name: &Name, lab: &Lab) {
     let leader = lab.status().unwrap().leader.unwrap();
-    let replica = LabMachine::POSTGRES.into_iter().find(|host| host.name() != leader).unwrap();
+    let replica = Machine::POSTGRES.into_iter().find(|host| host.name != leader).unwrap();
     let target = lab.layout().target(replica).to_string();
     let cut = Command::new(env!("CARGO_BIN_EXE_netsplit"))
         .args(["apply", "--on", &target, "--direction", "in", "--peer-ports", "5432", "--action", "drop"])
@@ -97,8 +97,7 @@ fn a_replica_that_lacks_what_was_written_is_waited_for(name: &Name, lab: &Lab) {
     // The standby replays the data a moment after it received them.
     poll_until("the rows on the replica", || {
         let there = "SELECT count(*) FROM pg_class WHERE relname = 'lag'";
-        name.sql(replica.name(), there) == "1"
-            && name.sql(replica.name(), "SELECT count(*) FROM lag") == "1000"
+        name.sql(replica.name, there) == "1" && name.sql(replica.name, "SELECT count(*) FROM lag") == "1000"
     });
 }
 
@@ -116,7 +115,7 @@ fn a_lab_that_does_not_come_back_is_rebuilt_with_its_settings() {
     // This replica has lost its address, and netsplit cannot repair that.
     let status = lab.status().unwrap();
     let replica =
-        LabMachine::POSTGRES.into_iter().find(|host| Some(host.name()) != status.leader.as_deref()).unwrap();
+        Machine::POSTGRES.into_iter().find(|host| Some(host.name) != status.leader.as_deref()).unwrap();
     ip(&lab, replica, &["address", "flush", "dev", "eth0"]);
     let error = lab.heal(Duration::from_secs(3), &|| false).unwrap_err();
     let LabError::Unhealthy { waited_s: 3, problems, .. } = &error else { panic!("{error}") };

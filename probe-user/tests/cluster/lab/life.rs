@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command};
 
-use netsplit_lab::{Lab, LabMachine};
+use netsplit_lab::{Lab, Machine};
 use netsplit_model::cluster::Inventory;
 use rustix::process::Signal;
 
@@ -28,7 +28,7 @@ fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
 
     // On a node, psql uses the socket. Elsewhere, it uses HAProxy, so writes reach the leader.
     assert_eq!(name.sql("pg1", "SELECT inet_server_addr() IS NULL"), "t");
-    let leader_address = LabMachine::named(&leader).unwrap().address().to_string();
+    let leader_address = Machine::named(&leader).unwrap().address().to_string();
     assert_eq!(
         name.sql("mon", "CREATE TABLE t (i int); SELECT host(inet_server_addr())"),
         format!("CREATE TABLE\n{leader_address}")
@@ -59,7 +59,7 @@ fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
     assert!(String::from_utf8_lossy(&second.stderr).contains("lab down"), "{second:?}");
 
     // A node whose processes were all killed comes back when its Patroni is started.
-    let replica = LabMachine::POSTGRES.into_iter().find(|host| host.name() != leader).unwrap();
+    let replica = Machine::POSTGRES.into_iter().find(|host| host.name != leader).unwrap();
     lab.kill_host(replica).unwrap();
     assert_eq!(lab.pids(replica).postmaster, None);
     lab.start_patroni(replica).unwrap();
@@ -71,11 +71,11 @@ fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
 
     // A signal reaches only processes of the machine that is named.
     let patroni = lab.pids(replica).patroni.unwrap();
-    assert!(!lab.signal(LabMachine::Mon, patroni, Signal::KILL).unwrap());
+    assert!(!lab.signal(Machine::MON, patroni, Signal::KILL).unwrap());
     assert!(!lab.signal(replica, std::process::id(), Signal::KILL).unwrap());
 
     let postmasters: Vec<_> =
-        LabMachine::POSTGRES.into_iter().filter_map(|host| lab.pids(host).postmaster).collect();
+        Machine::POSTGRES.into_iter().filter_map(|host| lab.pids(host).postmaster).collect();
     assert_eq!(postmasters.len(), 3);
 
     // A cut that was not reverted disappears with the lab.

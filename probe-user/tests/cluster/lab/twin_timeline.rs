@@ -6,7 +6,7 @@ use crate::{
     fixture::{TestLab, is_healthy, poll_until},
     harness::{netsplit, words},
 };
-use netsplit_lab::LabMachine;
+use netsplit_lab::Machine;
 
 #[test]
 fn a_standby_on_a_twin_of_the_timeline_is_healthy_for_no_verb() {
@@ -16,7 +16,7 @@ fn a_standby_on_a_twin_of_the_timeline_is_healthy_for_no_verb() {
     let standbys: Vec<_> = lab.inventory().names().into_iter().filter(|node| *node != old).collect();
     let [new, twin] = standbys[..] else { panic!("{standbys:?}") };
     let stop = |node: &str| {
-        let machine = LabMachine::named(node).unwrap();
+        let machine = Machine::named(node).unwrap();
         assert!(lab.signal(machine, lab.pids(machine).postmaster.unwrap(), Signal::INT).unwrap());
         poll_until("the end of PostgreSQL", || lab.pids(machine).postmaster.is_none());
     };

@@ -9,7 +9,7 @@ use std::{
 };
 
 use netsplit_agent::cut;
-use netsplit_lab::{EtcdMembers, Lab, LabMachine, Options, Pids, Settings};
+use netsplit_lab::{EtcdMembers, Lab, Machine, Options, Pids, Settings};
 use netsplit_model::cluster::{Client, LocalConnection, Target};
 
 use crate::{
@@ -42,7 +42,7 @@ fn two_labs_live_side_by_side_one_over_the_socket_with_three_etcds() {
         let list = String::from_utf8_lossy(&list);
         list.contains("Sync Standby") && list.contains("nofailover: true")
     });
-    for host in LabMachine::POSTGRES {
+    for host in Machine::POSTGRES {
         assert!(second.pids(host).etcd.is_some(), "{host}");
     }
     assert_eq!(two.exec("mon", &["etcdctl", "endpoint", "health"]).status.code(), Some(0));
@@ -77,7 +77,7 @@ fn a_client_writes_into_no_other_cluster(lab: &Lab, other: &Name, its_leader: &s
     // netsplit examines only clusters that it has not made.
     cluster.lab = None;
     let inventory = folder.path().join("cluster.toml");
-    cluster.save(&inventory).unwrap();
+    netsplit_fakes::save_inventory(&cluster, &inventory);
     let scenario = write(folder.path(), "short", SHORT);
 
     let doctor = netsplit_command()
@@ -167,5 +167,5 @@ fn made_of(lab: &Lab) -> ([Pids; 6], Vec<u64>, String) {
     let mut ip = Command::new("ip");
     ip.arg("-n").arg(switch.file_name().unwrap()).args(["-o", "link", "show", "up"]);
     let links = String::from_utf8(ip.output().unwrap().stdout).unwrap();
-    (LabMachine::ALL.map(|host| lab.pids(host)), namespaces.collect(), links)
+    (Machine::USUAL.map(|host| lab.pids(host)), namespaces.collect(), links)
 }

@@ -15,7 +15,7 @@ use netsplit_judge::{
     record::{TransitionKind, View, traceback, transitions},
     recorder::Recorder,
 };
-use netsplit_lab::{LabMachine, Options};
+use netsplit_lab::{Machine, Options};
 use netsplit_model::{
     agent::Watching,
     clock::BootInstant,
@@ -94,7 +94,7 @@ impl ListedCluster {
             stream.write_all(b"OPTIONS /primary HTTP/1.0\r\n\r\n").unwrap();
             rustix::net::sockopt::set_socket_linger(&stream, Some(Duration::ZERO)).unwrap();
         };
-        within(&self.lab.layout().target(LabMachine::Mon), asking).unwrap();
+        within(&self.lab.layout().target(Machine::MON), asking).unwrap();
     }
 
     fn leader(&self) -> String {
@@ -161,7 +161,8 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
     let recorder = Recorder::create(dir.path()).unwrap();
     let logs = || inventory.nodes.iter().map(first_lines_of_entries).collect::<Vec<_>>();
     let before_start = logs();
-    let watch = Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }).unwrap();
+    let watch =
+        Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }, &|| None).unwrap();
     watch.ready(Duration::from_secs(20)).unwrap();
     let after_start = logs();
     let listed = ListedCluster { lab, seen: RecordedEvents { recorder } };
@@ -177,7 +178,7 @@ fn read_and_recorded(name: &str, patroni: &str, well: &str, abandoned: Option<Tr
     listed.agrees("a replica's Patroni is stopped", |list| state(list, stopped) == "stopped");
     listed.stream_from(&leader, &[other]);
     listed.agrees("its key is gone", |list| state(list, stopped) == "absent");
-    let machine = LabMachine::named(stopped).unwrap();
+    let machine = Machine::named(stopped).unwrap();
     poll_until("the end of its Patroni", || listed.lab.pids(machine).patroni.is_none());
     listed.lab.start_patroni(machine).unwrap();
     listed.agrees("it is back", |list| whole(list, &leader));

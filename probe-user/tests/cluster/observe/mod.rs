@@ -10,7 +10,7 @@ use std::{
 
 use netsplit_agent::observe::Watch;
 use netsplit_judge::recorder::{EVENTS_FILE, Recorder, read_events};
-use netsplit_lab::LabMachine;
+use netsplit_lab::Machine;
 use netsplit_model::{
     agent::Watching,
     clock::BootInstant,
@@ -27,7 +27,7 @@ use crate::{fixture::TestLab, harness::poll_until};
 
 /// Waits until PostgreSQL runs, and kills its first process, as the kernel's out-of-memory killer does. Returns the moment.
 fn kill_postmaster(lab: &TestLab, node: &str) -> BootInstant {
-    let host = LabMachine::named(node).unwrap();
+    let host = Machine::named(node).unwrap();
     let postmaster = || lab.pids(host).postmaster;
     poll_until(&format!("PostgreSQL on {node}"), Duration::from_secs(30), || postmaster().is_some());
     let now = BootInstant::now();
@@ -68,7 +68,7 @@ fn a_cluster_is_seen_from_every_side() {
     let seen = RecordedEvents { recorder: Recorder::create(dir.path()).unwrap() };
 
     let started = BootInstant::now();
-    let watch = Watch::start(&inventory, seen.recorder.sink(), Watching::Run).unwrap();
+    let watch = Watch::start(&inventory, seen.recorder.sink(), Watching::Run, &|| None).unwrap();
     watch.ready(Duration::from_secs(20)).unwrap();
     let leader = is_healthy(&seen, started, inventory.nodes.iter().map(|node| node.name.as_str()));
     let replica = inventory.nodes.iter().map(|node| &node.name).find(|name| **name != leader).unwrap();
@@ -142,7 +142,7 @@ fn a_client_that_reaches_only_a_replica_counts_nothing(lab: &TestLab, replica: &
     inventory.haproxy.as_mut().unwrap().primary = wrong;
     let dir = tempfile::tempdir().unwrap();
     let seen = RecordedEvents { recorder: Recorder::create(dir.path()).unwrap() };
-    let watch = Watch::start(&inventory, seen.recorder.sink(), Watching::Run).unwrap();
+    let watch = Watch::start(&inventory, seen.recorder.sink(), Watching::Run, &|| None).unwrap();
     seen.wait("the refusal of the client's table", BootInstant::default(), |event| {
         event.after().is_some_and(|Trouble(said)| said.contains("cannot be made"))
     });
@@ -208,7 +208,7 @@ fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &
 fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &TestLab, replica: &str) {
     // Otherwise, the primary could demote itself before etcd is back.
     lab.patronictl(&["pause", "--wait"]);
-    let host = LabMachine::named("dcs").unwrap();
+    let host = Machine::named("dcs").unwrap();
     let pid = lab.pids(host).etcd.unwrap();
     let killed = BootInstant::now();
     assert!(lab.signal(host, pid, Signal::KILL).unwrap());
@@ -248,12 +248,12 @@ fn a_watch_says_what_it_cannot_see() {
     let mut inventory: netsplit_model::cluster::Inventory = toml::from_str(inventory).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let recorder = Recorder::create(dir.path()).unwrap();
-    let error = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap_err();
+    let error = Watch::start(&inventory, recorder.sink(), Watching::Run, &|| None).unwrap_err();
     assert_eq!(error.to_string(), "the cluster cannot be watched from the place that its inventory names");
 
     inventory.observer =
         Some(netsplit_model::cluster::Observer { transport: netsplit_model::cluster::Target::Local });
-    let watch = Watch::start(&inventory, recorder.sink(), Watching::Run).unwrap();
+    let watch = Watch::start(&inventory, recorder.sink(), Watching::Run, &|| None).unwrap();
     let error = watch.ready(Duration::from_secs(1)).unwrap_err().to_string();
     for missing in ["etcd leader-key", "etcd member-key of pg1", "patroni cluster"] {
         assert!(error.contains(missing), "{error}");

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::Cluster;
 use crate::{fixture::poll_until, harness::run};
-use netsplit_lab::LabMachine;
+use netsplit_lab::Machine;
 use netsplit_model::cluster::LogLocation;
 
 const LOG_IN: &[&str] = &["--login"];
@@ -163,7 +163,7 @@ fn a_corrected_password_counts_when_the_standbys_have_reloaded_it() {
     let cluster = Cluster::up("reload", &[]);
     cluster.ask(&cluster.primary, "ALTER ROLE replicator PASSWORD 'new:one'").unwrap();
     for node in cluster.lab.inventory().names() {
-        let file = &cluster.lab.layout().home(LabMachine::named(node).unwrap()).join("patroni.yml");
+        let file = &cluster.lab.layout().home(Machine::named(node).unwrap()).join("patroni.yml");
         let mut config: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
         config["postgresql"]["authentication"]["replication"]["password"] = json!("new:one");
         fs::write(file, config.to_string()).unwrap();

@@ -11,7 +11,7 @@ use crate::{
     fixture::{TestLab, poll_until},
     harness::{json, netsplit, run, run_line},
 };
-use netsplit_lab::LabMachine;
+use netsplit_lab::Machine;
 use netsplit_model::cluster::Inventory;
 
 struct Cluster {
@@ -23,7 +23,7 @@ struct Cluster {
 }
 
 fn address(machine: &str) -> String {
-    LabMachine::named(machine).unwrap().address().to_string()
+    Machine::named(machine).unwrap().address.to_string()
 }
 
 impl Cluster {

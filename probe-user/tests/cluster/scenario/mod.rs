@@ -15,7 +15,7 @@ use netsplit_judge::{
     recorder::{EVENTS_FILE, read_events},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_lab::{LabMachine, Options};
+use netsplit_lab::{Machine, Options};
 use netsplit_model::{clock::BootInstant, cluster::LocalConnection, events::EventKind};
 use poller::seen_during;
 use rustix::process::Signal;
@@ -123,11 +123,11 @@ fn a_cut_outlives_its_killed_run_until_its_lease_ends(cluster: &TestLab, folder:
     let refused = folder.join("refused");
     assert_eq!(cluster.start(&scenario, &refused).wait().unwrap().code(), Some(3));
     assert!(!refused.exists(), "no run began");
-    let node = LabMachine::named(&cut.node).unwrap();
-    let postgres = SocketAddr::new(node.address().into(), 5432);
+    let node = Machine::named(&cut.node).unwrap();
+    let postgres = SocketAddr::new(node.address.into(), 5432);
     let answers = || {
         let connect = || TcpStream::connect_timeout(&postgres, Duration::from_millis(300)).is_ok();
-        within(&cluster.layout().target(LabMachine::Mon), connect).unwrap()
+        within(&cluster.layout().target(Machine::MON), connect).unwrap()
     };
     assert!(!answers());
 

@@ -13,7 +13,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use netsplit_agent::host::within;
-use netsplit_lab::LabMachine;
+use netsplit_lab::Machine;
 use netsplit_model::clock::BootInstant;
 
 use crate::fixture::TestLab;
@@ -174,11 +174,11 @@ fn first_hit(cluster: &TestLab) -> Option<BootInstant> {
 
 /// Returns how many nodes are writable. That is unknown if a busy machine lets a question run into its time limit.
 fn writable(cluster: &TestLab) -> Option<usize> {
-    let ask = |host: LabMachine| {
+    let ask = |host: Machine| {
         let socket = format!("host={} port=5432", cluster.layout().socket_dir(host).display());
-        in_time(cluster.on(host.name(), &["psql", "-XAtqc", "SELECT NOT pg_is_in_recovery()", &socket]))
+        in_time(cluster.on(host.name, &["psql", "-XAtqc", "SELECT NOT pg_is_in_recovery()", &socket]))
     };
-    let answers: Option<Vec<_>> = LabMachine::POSTGRES.into_iter().map(ask).collect();
+    let answers: Option<Vec<_>> = Machine::POSTGRES.into_iter().map(ask).collect();
     Some(answers?.iter().filter(|said| said.stdout.trim_ascii() == b"t").count())
 }
 
@@ -214,11 +214,11 @@ impl<'a> LeaderKey<'a> {
         let key = format!("/{}/{}/leader", inventory.namespace.trim_matches('/'), inventory.scope);
         let body = serde_json::to_string(&BTreeMap::from([("key", STANDARD.encode(key))])).unwrap();
         let head = format!("POST /v3/kv/range HTTP/1.0\r\nContent-Length: {}\r\n\r\n", body.len());
-        Self { cluster, etcd: SocketAddr::new(LabMachine::Dcs.address().into(), 2379), request: head + &body }
+        Self { cluster, etcd: SocketAddr::new(Machine::DCS.address.into(), 2379), request: head + &body }
     }
 
     fn holder(&self) -> io::Result<Option<String>> {
-        let mut stream = within(&self.cluster.layout().target(LabMachine::Mon), || {
+        let mut stream = within(&self.cluster.layout().target(Machine::MON), || {
             TcpStream::connect_timeout(&self.etcd, PATIENCE)
         })
         .unwrap()?;

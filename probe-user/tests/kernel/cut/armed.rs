@@ -24,6 +24,7 @@ use crate::{
     },
     harness::{Pair, at_once, poll_until, request, rule},
 };
+use netsplit_model::agent::WhenBusy;
 
 /// How long before its start each cut here is armed, at first.
 const AHEAD: Duration = Duration::from_secs(1);
@@ -202,7 +203,7 @@ fn a_host_with_a_prepared_cut_tells_other_controllers_at_once_that_it_is_busy() 
         let ready = prepared(choice, std::slice::from_ref(&pair));
         let other = CutRequest { choice, ..request(pair.node_target(), vec![rule()]) };
         let agent = Local::without_cluster(EventSink::discard());
-        let refused = agent.ask(Request::PrepareIfFree(Box::new(other)), TO_THE_END).unwrap_err();
+        let refused = agent.ask(Request::Prepare(Box::new(other), WhenBusy::Refuse), TO_THE_END).unwrap_err();
         assert_eq!(refused.reason, RefusalReason::Busy, "{choice:?}: {refused}");
         drop(ready);
     }

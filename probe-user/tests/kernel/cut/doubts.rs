@@ -15,6 +15,7 @@ use crate::{
     cut::{firewalls::load, traffic::Server},
     harness::{Pair, run},
 };
+use netsplit_model::agent::CutNodes;
 
 const REDIRECT: &str = "table ip forwarding {
     chain pre { type nat hook prerouting priority -100; tcp dport 15432 redirect to 5432; }
@@ -35,7 +36,7 @@ fn doubts(pair: &Pair, rule: &str, lab: Option<Inventory>, meanwhile: impl FnOnc
     let cut: CutId = pair.apply(rule).id().parse().unwrap();
     agent.ask(Request::Follow { cut: cut.clone(), edges: Vec::new() }, TO_THE_END).unwrap();
     meanwhile();
-    agent.ask(Request::Revert(cut), TO_THE_END).unwrap();
+    agent.ask(Request::Revert(cut, CutNodes::All), TO_THE_END).unwrap();
     drop(agent);
     let events = recorder.finish().unwrap();
     events.iter().filter_map(Event::after::<DoubtedCut>).map(|doubted| doubted.doubt.what.clone()).collect()

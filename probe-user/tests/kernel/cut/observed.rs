@@ -39,7 +39,8 @@ fn a_port_that_answers_again_is_seen_before_the_kernel_repeats_a_syn() {
     let outside = cluster(&pair, false).replace("\"local\"", &format!("\"{}\"", pair.peer_target()));
     let inventory = Inventory::parse(&outside, "x.toml").unwrap();
     let recorder = Recorder::create(&folder.path().join("run")).unwrap();
-    let _watch = Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }).unwrap();
+    let _watch =
+        Watch::start(&inventory, recorder.sink(), Watching::Live { writes: false }, &|| None).unwrap();
     let port_is = |state: PortState| {
         let events = recorder.events();
         let mut ports = events.iter().rev().filter(|event| event.kind() == EventKind::Port);

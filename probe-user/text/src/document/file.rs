@@ -75,7 +75,9 @@ fn decoded(bytes: &[u8]) -> Result<String, String> {
         })?),
     };
     let text = text.filter(|text| !text.contains('\0'));
-    let text = text.ok_or_else(|| format!("it is no text in UTF-8, or in UTF-16 with a byte order mark; if it is a text, {FIX}"))?;
+    let text = text.ok_or_else(|| {
+        format!("it is no text in UTF-8, or in UTF-16 with a byte order mark; if it is a text, {FIX}")
+    })?;
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
@@ -95,8 +97,14 @@ mod tests {
     fn every_unicode_encoding_of_an_editor_gives_the_same_text() {
         let text = "description = \"café\"\r\n";
         let marked = format!("\u{feff}{text}");
-        let wide = |saved: &str, bytes: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
-        for bytes in [text.into(), marked.clone().into_bytes(), wide(&marked, u16::to_le_bytes), wide(&marked, u16::to_be_bytes)] {
+        let wide =
+            |saved: &str, bytes: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+        for bytes in [
+            text.into(),
+            marked.clone().into_bytes(),
+            wide(&marked, u16::to_le_bytes),
+            wide(&marked, u16::to_be_bytes),
+        ] {
             assert_eq!(decoded(&bytes).as_deref(), Ok(text));
         }
         assert!(decoded(&wide(text, u16::to_le_bytes)).unwrap_err().ends_with("save it as UTF-8"));

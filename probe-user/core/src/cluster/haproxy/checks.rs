@@ -154,11 +154,11 @@ fn time(ms: u32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{HaproxyConfig, Node, Target};
+    use crate::cluster::{Node, Target, haproxy::tests::haproxy_config};
 
     #[test]
     fn checks_come_from_defaults_the_section_and_the_tracked_server() {
-        let config = HaproxyConfig::parse(
+        let config = haproxy_config(
             "defaults\n timeout connect 4s\n default-server inter 3000 rise 5\n\
              backend checked\n option httpchk /primary\n default-server fastinter 1s\n\
              server a 10.0.0.1:5432 check port 8008 rise 4\n timeout check 1m\n\

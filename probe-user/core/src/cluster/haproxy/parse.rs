@@ -43,14 +43,9 @@ fn without_texts(line: &str) -> String {
 }
 
 impl HaproxyConfig {
-    /// Reads the text of `haproxy.cfg`, without `HAProxy`'s variables and without looking up names.
-    pub fn parse(text: &str) -> Self {
-        Self::parse_with(text, None, &|_| None)
-    }
-
     /// Reads the text of `haproxy.cfg`. `environment` has the variables of the running `HAProxy`. `resolve` returns the address of a name
     /// in `bind`.
-    pub fn parse_with(
+    pub fn parse(
         text: &str,
         environment: Option<BTreeMap<String, String>>,
         resolve: &dyn Fn(&str) -> Option<IpAddr>,

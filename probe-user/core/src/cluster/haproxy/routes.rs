@@ -79,14 +79,9 @@ impl HaproxyConfig {
         routes
     }
 
-    /// Returns how clients reach these nodes through an `HAProxy` with this configuration, on a machine with the address `own`. Returns
-    /// `None` if no port leads to the primary only.
-    pub fn endpoints(&self, nodes: &[Node], own: IpAddr) -> Option<HaproxyEndpoints> {
-        self.endpoints_by(&self.routes(nodes, &[]), nodes, own)
-    }
-
-    /// Like [`Self::endpoints`], by the first of `routes` for each role.
-    pub fn endpoints_by(
+    /// Returns how clients reach these nodes through an `HAProxy` on a machine with the address `own`, by the first of `routes` for each role.
+    /// Returns `None` if no port leads to the primary only.
+    pub fn endpoints(
         &self,
         routes: &[HaproxyRoute<'_>],
         nodes: &[Node],

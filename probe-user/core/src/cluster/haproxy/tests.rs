@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 
 use super::{routes::role_of, words::Variables, *};
+use crate::cluster::HaproxyEndpoints;
 use crate::cluster::{Node, Target};
 
 fn nodes() -> Vec<Node> {
@@ -8,9 +9,17 @@ fn nodes() -> Vec<Node> {
     vec![node(1), node(2)]
 }
 
+pub(super) fn haproxy_config(text: &str) -> HaproxyConfig {
+    HaproxyConfig::parse(text, None, &|_| None)
+}
+
+fn endpoints_of(config: &HaproxyConfig) -> Option<HaproxyEndpoints> {
+    config.endpoints(&config.routes(&nodes(), &[]), &nodes(), [10, 0, 0, 9].into())
+}
+
 /// Returns where clients write and read, and the statistics.
 fn summary(config: &str) -> Option<String> {
-    let found = HaproxyConfig::parse(config).endpoints(&nodes(), [10, 0, 0, 9].into())?;
+    let found = endpoints_of(&haproxy_config(config))?;
     let replica = found.replica.map_or_default(|address| format!(", {address}"));
     let socket = found.stats_socket.map_or_default(|path| format!(" {}", path.display()));
     Some(format!("{}{replica}{socket}{}", found.primary, found.stats_url.unwrap_or_default()))
@@ -42,7 +51,7 @@ fn a_section_lists_the_backends_that_get_its_clients() {
         ("defaults\ndefault_backend old\nfrontend pg\ndefault_backend rw", &["rw"]),
         ("defaults\ndefault_backend ro\nfrontend pg\nuse_backend ro if a\ndefault_backend rw", &["ro", "rw"]),
     ] {
-        assert_eq!(HaproxyConfig::parse(text).sections[0].backends, expected, "{text}");
+        assert_eq!(haproxy_config(text).sections[0].backends, expected, "{text}");
     }
 }
 
@@ -59,7 +68,7 @@ fn addresses_for_clients() {
         ("unix@/run/pg.sock", None),
         ("${VIP}:5000", None),
     ] {
-        let config = HaproxyConfig::parse(&format!("listen pg\nbind {text}"));
+        let config = haproxy_config(&format!("listen pg\nbind {text}"));
         let expected = expected.map(|address| address.parse().expect("an address"));
         assert_eq!(config.sections[0].binds.first().copied(), expected, "{text}");
         assert_eq!(config.unread.len(), usize::from(text.contains('$')), "{text}");
@@ -87,7 +96,7 @@ fn checks_tell_who_is_behind_a_port() {
         ("option httpchk\noption pgsql-check user haproxy", None),
         ("", None),
     ] {
-        let config = HaproxyConfig::parse(&format!("listen pg\n{lines}"));
+        let config = haproxy_config(&format!("listen pg\n{lines}"));
         let check = config.sections[0].check.as_deref();
         assert_eq!(check.and_then(role_of), role, "{lines}");
     }
@@ -142,7 +151,7 @@ frontend stats
     ] {
         assert_eq!(summary(config).as_deref(), expected, "{config}");
     }
-    let config = HaproxyConfig::parse(apart);
+    let config = haproxy_config(apart);
     let (_, page) = config.page().expect("statistics");
     assert_eq!(page.login.as_ref().map(|login| login.user.as_str()), Some("admin"));
     assert!(!serde_json::to_string(&config).expect("JSON").contains("secret"));
@@ -151,11 +160,11 @@ frontend stats
 /// The servers have names as Patroni's template for confd makes them.
 #[test]
 fn servers_are_found_by_their_addresses() {
-    let config = HaproxyConfig::parse(
+    let config = haproxy_config(
         "listen batman\nbind *:5000\noption httpchk\nserver postgresql_10.0.0.1_5432 10.0.0.1:5432\n\
          server db2 10.0.0.2:5432\nserver db3 10.0.0.3:5432",
     );
-    let found = config.endpoints(&nodes(), [10, 0, 0, 9].into()).expect("a primary");
+    let found = endpoints_of(&config).expect("a primary");
     assert_eq!(found.proxies, [("primary".to_owned(), "batman".to_owned())].into());
     assert_eq!(found.servers, [("postgresql_10.0.0.1_5432".to_owned(), "db1".to_owned())].into());
     assert!(config.leads_to(&nodes()) && !HaproxyConfig::default().leads_to(&nodes()));
@@ -163,7 +172,7 @@ fn servers_are_found_by_their_addresses() {
     assert!(!config.names_nodes(&nodes()), "db1 has another name there");
     let elsewhere = "listen pg\nbind *:5000\noption httpchk\nserver db2 192.0.2.2:5432";
     assert_eq!(summary(elsewhere), None, "another cluster may have the same names");
-    let mut config = HaproxyConfig::parse(elsewhere);
+    let mut config = haproxy_config(elsewhere);
     assert!(
         config.why_no_primary(&nodes()).contains("`pg` have the names of the nodes, but other addresses")
     );
@@ -184,7 +193,7 @@ fn servers_beside_the_nodes_are_told_from_other_servers() {
         // etcd on the nodes.
         ("option tcp-check", [own, beside], &[], true),
     ] {
-        let config = HaproxyConfig::parse(&section(check, &servers.concat()));
+        let config = haproxy_config(&section(check, &servers.concat()));
         let found: Vec<_> = config.other_servers(&nodes()).into_keys().collect();
         assert_eq!((found.as_slice(), config.names_nodes(&nodes())), (others, named), "{check} {servers:?}");
     }
@@ -194,7 +203,7 @@ fn servers_beside_the_nodes_are_told_from_other_servers() {
 fn taken(config: &HaproxyConfig, preferred: &[&str]) -> String {
     let preferred: Vec<_> = preferred.iter().map(|name| (*name).to_owned()).collect();
     let routes = config.routes(&nodes(), &preferred);
-    let Some(found) = config.endpoints_by(&routes, &nodes(), [10, 0, 0, 9].into()) else {
+    let Some(found) = config.endpoints(&routes, &nodes(), [10, 0, 0, 9].into()) else {
         return String::new();
     };
     let ways = [found.primary].into_iter().chain(found.replica).zip(found.proxies.values());
@@ -218,7 +227,7 @@ fn addresses_and_ports_decide_and_not_the_order() {
     ] {
         let other = format!("listen other\nbind *:4000\n{other}\n");
         for text in [format!("{other}{own}"), format!("{own}{other}")] {
-            let config = HaproxyConfig::parse(&text);
+            let config = haproxy_config(&text);
             assert_eq!(
                 (taken(&config, &[]).as_str(), config.routes(&nodes(), &[]).len()),
                 ("5000 rw", 1),
@@ -244,7 +253,7 @@ fn of_several_routes_the_direct_one_is_taken_unless_another_is_named() {
         section("replica", 5434, "/read-only", 6432),
     ];
     for _ in 0..2 {
-        let config = HaproxyConfig::parse(&sections.concat());
+        let config = haproxy_config(&sections.concat());
         assert_eq!(taken(&config, &[]), "5436 default, 5438 offline");
         assert_eq!(taken(&config, &["primary"]), "5433 primary, 5434 replica");
         assert_eq!(taken(&config, &["replica"]), "5436 default, 5434 replica");
@@ -318,7 +327,7 @@ fn the_shapes_of_a_configuration() {
         ];
         let variables = BTreeMap::from(variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let resolve = |name: &str| Some([10, 0, 0, if name == "db1.example" { 1 } else { 100 }].into());
-        let mut config = HaproxyConfig::parse_with(&text, Some(variables), &resolve);
+        let mut config = HaproxyConfig::parse(&text, Some(variables), &resolve);
         config.resolve_servers(&resolve);
         assert_eq!((taken(&config, &[]).as_str(), &config.unread[..]), (expected, &[][..]), "{text}");
     }
@@ -327,14 +336,14 @@ fn the_shapes_of_a_configuration() {
 #[test]
 fn a_port_behind_another_proxy_is_a_route_if_there_is_no_other() {
     let config =
-        HaproxyConfig::parse("listen rw\nbind *:5000 accept-proxy\noption httpchk\nserver db1 10.0.0.1:5432");
+        haproxy_config("listen rw\nbind *:5000 accept-proxy\noption httpchk\nserver db1 10.0.0.1:5432");
     assert_eq!(taken(&config, &[]), "5000 rw");
     assert!(config.unread[0].starts_with("the proxy in front of `bind *:5000 accept-proxy`"), "{config:?}");
 }
 
 #[test]
 fn what_cannot_be_read_is_named() {
-    let mut config = HaproxyConfig::parse(
+    let mut config = haproxy_config(
         "listen rw from none\n.if feature(QUIC)\nbind \"${VIP}:5000\"\n.endif\nserver db1 \"${PGIP}:5432\"",
     );
     config.resolve_servers(&|_| None);
@@ -354,15 +363,14 @@ fn the_running_haproxy_knows_better_than_its_file() {
             "listen {name}\nbind *:{port}\noption httpchk\nserver-template pg 2 {host}:5432 check port 8008\n"
         )
     };
-    let mut config =
-        HaproxyConfig::parse(&(section("new", 4000, "10.0.0.1") + &section("rw", 5000, "pg.consul")));
+    let mut config = haproxy_config(&(section("new", 4000, "10.0.0.1") + &section("rw", 5000, "pg.consul")));
     assert!(!config.take_servers("Permission denied\n\n"));
     let state = "1\n# be_id be_name srv_id srv_name srv_addr srv_fqdn srv_port srv_check_port\n\
         2 rw 1 pg1 10.0.0.2 pg.consul 5432 8008\n2 rw 2 pg2 - pg.consul 5432 8008\n3 old 1 a 10.2.0.1 - 5432 0\n\n";
     assert!(config.take_servers(state));
     config.keep_binds(&[5000].into());
     assert_eq!(taken(&config, &[]), "5000 rw");
-    let found = config.endpoints(&nodes(), [10, 0, 0, 9].into()).expect("a primary");
+    let found = endpoints_of(&config).expect("a primary");
     assert_eq!(found.servers, [("pg1".to_owned(), "db2".to_owned())].into());
     let named = config.unread.iter().map(|line| line.split('`').nth(1).unwrap_or_default());
     assert_eq!(named.collect::<Vec<_>>(), ["new", "old", "new"]);

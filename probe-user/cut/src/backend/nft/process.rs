@@ -15,11 +15,11 @@ use probe_ebpf::{
 };
 
 use super::{NftError, script::TABLE, table};
+use netsplit_host::{THIS_THREAD, ip_sockets};
 use netsplit_model::{
     cut::{Backend, UnsupportedRule},
     policy::{Direction, PlannedRule, narrow::ProcessBy},
 };
-use netsplit_host::{THIS_THREAD, ip_sockets};
 
 /// The inode of the machine's own cgroup namespace (`PROC_CGROUP_INIT_INO`).
 const OF_THE_MACHINE: &str = "cgroup:[4026531835]";
@@ -129,12 +129,11 @@ pub(super) fn open_sockets() -> Vec<OpenSocket> {
     let mut open = Vec::new();
     for (table, protocol) in [("tcp", TCP), ("udp", UDP)] {
         // A socket that is closed already has the inode 0, and no user.
-        for socket in ip_sockets(THIS_THREAD, table).into_iter().flatten().filter(|socket| socket.inode != 0) {
+        for socket in ip_sockets(THIS_THREAD, table).into_iter().flatten().filter(|socket| socket.inode != 0)
+        {
             let peer = Some(socket.remote_address).filter(|peer| peer.port() != 0);
             open.push(OpenSocket { user: socket.uid.into(), protocol, own: socket.local_address, peer });
         }
     }
     open
 }
-
-

@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use procfs::{net::TcpState, process::FDTarget};
 use ipnet::IpNet;
+use procfs::{net::TcpState, process::FDTarget};
 use rtnetlink::{
     packet_core::NLM_F_DUMP,
     packet_route::{
@@ -21,11 +21,11 @@ use rtnetlink::{
 
 use crate::cut::ssh::sockets;
 use netsplit_host::{Program, netlink::ask, pids};
+use netsplit_host::{THIS_THREAD, ip_sockets, open_files};
 use netsplit_model::{
     cluster::Protected,
     policy::{PortRange, Protocol},
 };
-use netsplit_host::{THIS_THREAD, ip_sockets, open_files};
 
 const KINDS: [&str; 16] = [
     "vxlan",
@@ -200,7 +200,11 @@ fn of_program(interface: &str) -> Vec<Outer> {
         for socket in ip_sockets(THIS_THREAD, table).unwrap_or_default() {
             let is_open = protocol == Protocol::Udp || socket.state == TcpState::Established;
             if is_open && held.contains(&socket.inode) && !socket.local_address.ip().is_loopback() {
-                all.push(Outer::of_socket(protocol, socket.local_address.port(), Some(socket.remote_address)));
+                all.push(Outer::of_socket(
+                    protocol,
+                    socket.local_address.port(),
+                    Some(socket.remote_address),
+                ));
             }
         }
     }

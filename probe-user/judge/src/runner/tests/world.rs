@@ -14,6 +14,7 @@ use std::{
 
 use super::super::Connect;
 use netsplit_agent::Local;
+use netsplit_model::agent::CutNodes;
 use netsplit_model::{
     agent::{ActionOutcome, Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck},
     clock::BootInstant,
@@ -148,8 +149,8 @@ impl MadeUpAgent<'_> {
             Request::Describe => return Ok(Answer::Host(HostFacts::default())),
             Request::LookUp(..) => return Ok(Answer::Found(Vec::new())),
             Request::Watch(_) => self.watch(),
-            Request::Prepare(_) if self.world.refuses => return refused("this kernel has no BPF"),
-            Request::Prepare(asked) => return Ok(Answer::Prepared(self.prepare(*asked))),
+            Request::Prepare(..) if self.world.refuses => return refused("this kernel has no BPF"),
+            Request::Prepare(asked, _) => return Ok(Answer::Prepared(self.prepare(*asked))),
             Request::Commit(id) => return Ok(Answer::Cut(self.commit(id))),
             Request::Follow { cut, edges } => {
                 assert!(!self.world.panics, "an observer of the kernel that is broken");
@@ -162,8 +163,8 @@ impl MadeUpAgent<'_> {
                     self.tell_slowly(Some("pg2"), Some(pod_at(address)));
                 }
             }
-            Request::Revert(_) if counts_down(&self.world.stubborn) => return refused("the kernel is busy"),
-            Request::Revert(id) => {
+            Request::Revert(..) if counts_down(&self.world.stubborn) => return refused("the kernel is busy"),
+            Request::Revert(id, CutNodes::All) => {
                 let packets = u64::from(self.world.hits);
                 let mut parts = mem::take(&mut *lock(&self.world.in_force));
                 parts.drain(..self.world.forgets.min(parts.len()));

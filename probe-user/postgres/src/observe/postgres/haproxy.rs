@@ -192,7 +192,7 @@ impl Statistics {
         // The machine may have several `HAProxy`s, and a section for each page.
         let configs = haproxy_files(machine).into_iter().flatten();
         let sections = configs.flat_map(|files| {
-            HaproxyConfig::parse_with(&files.text, files.environment, &|_| Some([0, 0, 0, 0].into())).sections
+            HaproxyConfig::parse(&files.text, files.environment, &|_| Some([0, 0, 0, 0].into())).sections
         });
         let port = Url::parse(&url).ok().and_then(|url| url.port_or_known_default());
         let mut at_port =

@@ -16,13 +16,13 @@ use super::{
     session::{OpenError, PostgresSession, StatementError},
 };
 use crate::access::PostgresLogin;
+use netsplit_host::unix_sockets;
 use netsplit_model::{
     agent::FoundPgbouncer,
     cluster::{Node, Target},
     events::{PoolerState, Source, Trouble},
 };
 use netsplit_observe::{Reporter, Subject, poll, timeout};
-use netsplit_host::unix_sockets;
 
 const PERIOD: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);

@@ -96,7 +96,12 @@ struct Mount {
 /// Returns the mounts, lower ones before upper ones.
 fn parse(mountinfo: &str) -> Vec<Mount> {
     let mounts = mountinfo.lines().filter_map(|line| MountInfo::from_line(line).ok());
-    mounts.map(|mount| Mount { point: mount.mount_point, bpffs: (mount.fs_type == "bpf").then_some(mount.majmin) }).collect()
+    mounts
+        .map(|mount| Mount {
+            point: mount.mount_point,
+            bpffs: (mount.fs_type == "bpf").then_some(mount.majmin),
+        })
+        .collect()
 }
 
 /// Unmounts from the top, and clears each bpffs that it can then reach.

@@ -7,7 +7,6 @@
 
 use std::{
     cell::RefCell,
-    fs,
     sync::mpsc::{self, RecvTimeoutError, Sender},
     thread::{self, JoinHandle},
     time::{Duration, Instant},

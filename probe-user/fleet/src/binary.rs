@@ -4,11 +4,8 @@ use std::io::Read;
 use std::{
     collections::BTreeMap,
     env, fs,
-    io::Write,
     path::PathBuf,
-    process::{Command, Stdio},
     sync::{Arc, Mutex, OnceLock},
-    thread,
 };
 
 use flate2::{Compression, bufread::GzEncoder};

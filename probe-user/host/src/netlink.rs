@@ -5,13 +5,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use libc::NETLINK_ROUTE;
 use rtnetlink::{
     packet_core::{
-        NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage, NetlinkPayload,
-        NetlinkSerializable,
+        Emitable, NLM_F_DUMP_INTR, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
+        NetlinkMessagePayload, NetlinkPayload,
     },
     packet_route::RouteNetlinkMessage,
-    sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE},
+    sys::{Socket, SocketAddr},
 };
 
 /// How long an interrupted dump is repeated.
@@ -24,16 +25,15 @@ pub fn ask(message: RouteNetlinkMessage, flags: u16) -> io::Result<Vec<RouteNetl
 
 /// Sends a message and reads answers until the kernel has finished, acknowledged or refused. So `flags` must contain
 /// `NLM_F_DUMP` or `NLM_F_ACK`. Repeats a dump that a change has interrupted, because it can lack objects that did not change.
-pub fn ask_of<M: NetlinkSerializable + NetlinkDeserializable>(
-    protocol: isize,
+pub fn ask_of<M: NetlinkMessagePayload + NetlinkDeserializable>(
+    protocol: i32,
     message: M,
     flags: u16,
 ) -> io::Result<Vec<M>> {
     let mut question = NetlinkMessage::new(NetlinkHeader::default(), NetlinkPayload::InnerMessage(message));
     question.header.flags = NLM_F_REQUEST | flags;
-    question.finalize();
-    let mut bytes = vec![0; question.buffer_len()];
-    question.serialize(&mut bytes);
+    let mut bytes = Vec::new();
+    question.emit(&mut bytes).map_err(io::Error::other)?;
     let began = Instant::now();
     while began.elapsed() < PATIENCE {
         if let Some(answers) = ask_once(protocol, &bytes)? {
@@ -44,7 +44,7 @@ pub fn ask_of<M: NetlinkSerializable + NetlinkDeserializable>(
 }
 
 /// Returns `None` if a change has interrupted the dump.
-fn ask_once<M: NetlinkDeserializable>(protocol: isize, bytes: &[u8]) -> io::Result<Option<Vec<M>>> {
+fn ask_once<M: NetlinkDeserializable>(protocol: i32, bytes: &[u8]) -> io::Result<Option<Vec<M>>> {
     let socket = Socket::new(protocol)?;
     let kernel = SocketAddr::new(0, 0);
     socket.send_to(bytes, &kernel, 0)?;
@@ -59,8 +59,8 @@ fn ask_once<M: NetlinkDeserializable>(protocol: isize, bytes: &[u8]) -> io::Resu
             }
             match answer.payload {
                 NetlinkPayload::InnerMessage(message) => answers.push(message),
-                NetlinkPayload::Error(error) if error.code.is_some() => return Err(error.to_io()),
-                // An error message without a code is an acknowledgement.
+                NetlinkPayload::Error(error) if error.code != 0 => return Err(error.to_io()),
+                // An error message with the code 0 is an acknowledgement.
                 NetlinkPayload::Error(_) | NetlinkPayload::Done(_) => return Ok(Some(answers)),
                 _ => {}
             }

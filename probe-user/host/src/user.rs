@@ -173,8 +173,7 @@ impl Account {
             return Ok(known.clone());
         }
         let mut account = Self::from(User::of_host(user).ok_or_else(|| no_user(user))?);
-        let groups =
-            Command::new("id").args(["-G", user]).output().map(|output| output.stdout).unwrap_or_default();
+        let groups = Command::new("id").args(["-G", user]).output().map_or_default(|output| output.stdout);
         account.groups = String::from_utf8_lossy(&groups)
             .split_whitespace()
             .filter_map(|group| group.parse().ok())

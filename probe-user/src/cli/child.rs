@@ -2,9 +2,8 @@
 
 use std::{
     env,
-    ffi::{OsStr, OsString},
-    os::unix::{fs::PermissionsExt, process::ExitStatusExt},
-    path::{Path, PathBuf},
+    ffi::OsString,
+    os::unix::process::ExitStatusExt,
     process::{Child, Command, ExitStatus},
     thread,
     time::{Duration, Instant},

@@ -213,7 +213,7 @@ fn choices(routes: &[HaproxyRoute<'_>]) -> Vec<String> {
 mod tests {
     use super::*;
     use netsplit_fakes::haproxy_config;
-    use netsplit_model::cluster::{HaproxyConfig, Timings};
+    use netsplit_model::cluster::Timings;
 
     #[test]
     fn applications_write_through_haproxy() {

@@ -73,7 +73,7 @@ fn slot_of(member: &str) -> String {
 mod tests {
     use super::*;
     use netsplit_fakes::haproxy_config;
-    use netsplit_model::cluster::{HaproxyConfig, Timings};
+    use netsplit_model::cluster::Timings;
 
     #[test]
     fn a_node_that_patroni_did_not_list_is_named_by_others() {

@@ -1,7 +1,6 @@
 //! Lets a further run begin only if the processors have room for it. On full processors, clients are late, and figures are unknown.
 
 use std::{
-    fs,
     sync::{
         Mutex,
         atomic::{AtomicU32, Ordering},

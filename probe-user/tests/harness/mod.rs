@@ -203,7 +203,7 @@ pub fn tcx_programs() -> Vec<(String, String, u32)> {
     }
     for interface in interfaces(None).unwrap() {
         for direction in [TcAttachType::Ingress, TcAttachType::Egress] {
-            let (_, programs) = SchedClassifier::query_tcx(&interface.name, direction).unwrap();
+            let (_, programs) = SchedClassifier::query_tcx(interface.index, direction).unwrap();
             found.extend(programs.into_iter().map(|program| {
                 let name = program.name_as_str().unwrap_or("?").to_owned();
                 (interface.name.clone(), name, program.id())

@@ -4,20 +4,17 @@
 
 use std::{
     collections::BTreeSet,
-    convert::Infallible,
     fmt, io, iter,
     net::IpAddr,
     thread,
     time::{Duration, Instant},
 };
 
+use libc::NETLINK_ROUTE;
 use libc::{RTM_NEWADDR, RTM_NEWNEIGH, RTM_NEWROUTE};
-use rtnetlink::{
-    packet_core::{
-        NLM_F_ACK, NLM_F_APPEND, NLM_F_CREATE, NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader,
-        NetlinkSerializable,
-    },
-    sys::protocols::NETLINK_ROUTE,
+use rtnetlink::packet_core::{
+    DecodeError, EmitWriter, Emitable, EncodeError, NLM_F_ACK, NLM_F_APPEND, NLM_F_CREATE, NLM_F_DUMP,
+    NetlinkDeserializable, NetlinkHeader, NetlinkMessagePayload,
 };
 use serde::{Deserialize, Serialize};
 
@@ -227,24 +224,21 @@ impl Message {
     }
 }
 
-impl NetlinkSerializable for Message {
+impl NetlinkMessagePayload for Message {
     fn message_type(&self) -> u16 {
         self.kind
     }
+}
 
-    fn buffer_len(&self) -> usize {
-        self.bytes.len()
-    }
-
-    fn serialize(&self, buffer: &mut [u8]) {
-        buffer.copy_from_slice(&self.bytes);
+impl Emitable for Message {
+    fn emit_value(&self, out: &mut EmitWriter<'_>) -> Result<(), EncodeError> {
+        out.append(&self.bytes);
+        Ok(())
     }
 }
 
 impl NetlinkDeserializable for Message {
-    type Error = Infallible;
-
-    fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, Infallible> {
+    fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         Ok(Self { kind: header.message_type, bytes: payload.to_vec() })
     }
 }

@@ -5,13 +5,14 @@
 
 use std::{collections::BTreeSet, io, path::PathBuf, sync::Mutex};
 
+use libc::NETLINK_ROUTE;
 use rtnetlink::{
     packet_core::{NetlinkMessage, NetlinkPayload},
     packet_route::{
         AddressFamily, RouteNetlinkMessage,
         link::{LinkAttribute, LinkMessage},
     },
-    sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE},
+    sys::{Socket, SocketAddr},
 };
 use rustix::net::sockopt::set_socket_recv_buffer_size_force;
 
@@ -122,9 +123,9 @@ pub(super) fn mark_interrupted(hooks: &mut Vec<HookStatus>, missed: &[HookStatus
 
 impl History {
     fn new(part: &CutStatus, file: PathBuf) -> io::Result<Self> {
-        let mut changes = Socket::new(NETLINK_ROUTE)?;
+        let changes = Socket::new(NETLINK_ROUTE)?;
         changes.bind(&SocketAddr::new(0, libc::RTMGRP_LINK.cast_unsigned()))?;
-        changes.set_non_blocking(true)?;
+        changes.set_nonblocking(true)?;
         // In a user namespace, the queue keeps its usual size.
         let _ = set_socket_recv_buffer_size_force(&changes, QUEUE_BYTES);
         let links = link_messages().map_err(io::Error::other)?;

@@ -7,7 +7,7 @@ use rtnetlink::{
     packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL},
     packet_route::{
         RouteNetlinkMessage,
-        link::{LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo, LinkMessage, LinkXdp},
+        link::{LinkAttribute, LinkExtMask, LinkFlags, LinkInfo, LinkMessage, LinkXdp},
     },
 };
 
@@ -60,7 +60,7 @@ pub fn interfaces(ours: Option<u32>) -> Result<Vec<Interface>, InterfaceError> {
 pub(super) fn link_messages() -> Result<Vec<LinkMessage>, InterfaceError> {
     let mut question = LinkMessage::default();
     // Statistics would be most of the answer, and are not needed.
-    question.attributes.push(LinkAttribute::ExtMask(vec![LinkExtentMask::SkipStats]));
+    question.attributes.push(LinkAttribute::ExtMask(LinkExtMask::SkipStats));
     let answers = ask(RouteNetlinkMessage::GetLink(question), NLM_F_DUMP).map_err(InterfaceError::List)?;
     let links = answers.into_iter().filter_map(|answer| match answer {
         RouteNetlinkMessage::NewLink(link) => Some(link),

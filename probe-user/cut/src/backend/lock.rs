@@ -1,7 +1,7 @@
 //! Waits for a lock with a time limit, because a stopped process keeps its lock.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io,
     os::fd::{AsFd, OwnedFd},
     sync::mpsc,

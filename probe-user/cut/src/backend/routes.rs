@@ -7,7 +7,7 @@ use rtnetlink::{
     packet_core::NLM_F_DUMP,
     packet_route::{
         AddressFamily, RouteNetlinkMessage,
-        route::{RouteAddress, RouteAttribute, RouteMessage, RouteVia},
+        route::{RouteAddress, RouteAttribute, RouteMessage, RouteNextHopAttribute, RouteVia},
     },
 };
 
@@ -44,7 +44,7 @@ fn route(answer: &RouteNetlinkMessage) -> Option<Route> {
             RouteAttribute::Oif(index) => route.interface = Some(*index),
             RouteAttribute::EncapType(_) => route.encapsulates = true,
             RouteAttribute::MultiPath(hops) => {
-                route.gateways.extend(hops.iter().flat_map(|hop| &hop.attributes).filter_map(gateway));
+                route.gateways.extend(hops.iter().flat_map(|hop| &hop.attributes).filter_map(gateway_of_hop));
             }
             other => route.gateways.extend(gateway(other)),
         }
@@ -57,6 +57,14 @@ fn gateway(attribute: &RouteAttribute) -> Option<IpAddr> {
     match attribute {
         RouteAttribute::Gateway(gateway) => address(gateway),
         RouteAttribute::Via(RouteVia::Inet6(gateway)) => Some((*gateway).into()),
+        _ => None,
+    }
+}
+
+fn gateway_of_hop(attribute: &RouteNextHopAttribute) -> Option<IpAddr> {
+    match attribute {
+        RouteNextHopAttribute::Gateway(gateway) => address(gateway),
+        RouteNextHopAttribute::Via(RouteVia::Inet6(gateway)) => Some((*gateway).into()),
         _ => None,
     }
 }

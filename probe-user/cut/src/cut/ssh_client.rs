@@ -7,7 +7,6 @@
 use std::os::fd::RawFd;
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
-    fs,
     net::SocketAddr,
     process,
 };

@@ -166,10 +166,10 @@ mod tests {
     #[test]
     fn checks_follow_the_timings() {
         let layout = Layout::of(&crate::LabName::default());
-        insta::assert_snapshot!(config(&layout, &Options::default(), crate::Machine::HA));
+        insta::assert_snapshot!(config(&layout, &Options::default(), Machine::HA));
         let mut options = Options { timings: netsplit_model::cluster::Timings::FAST, ..Options::default() };
         options.settings.dynamic.push("haproxy.shutdown_sessions=false".parse().unwrap());
-        let fast = config(&layout, &options, crate::Machine::HA);
+        let fast = config(&layout, &options, Machine::HA);
         assert!(fast.contains("default-server inter 500ms fall 3 rise 2\n"), "{fast}");
         assert!(fast.contains("timeout check 1s"), "{fast}");
     }

@@ -28,7 +28,7 @@ use crate::{
 use netsplit_fakes::haproxy_config;
 use netsplit_host::PatroniConfig;
 use netsplit_model::{
-    cluster::{HaproxyConfig, Node, Target},
+    cluster::{Node, Target},
     paths::{
         Attempt, ClientLogin, Credentials, Endpoint, Handshake, HbaLogin, Outcome, Password, PoolerTls,
         ProxyChecks,

@@ -78,14 +78,11 @@ fn routes(addresses: &[IpAddr]) -> Vec<RouteMessage> {
     const MOST: usize = 64;
     let to_lo = |address_family, destination_prefix_length, attribute: Option<RouteAttribute>| {
         let mut route = RouteMessage::default();
-        route.header = RouteHeader {
-            address_family,
-            destination_prefix_length,
-            table: RouteHeader::RT_TABLE_MAIN,
-            scope: RouteScope::Host,
-            kind: RouteType::Local,
-            ..route.header
-        };
+        route.header.address_family = address_family;
+        route.header.destination_prefix_length = destination_prefix_length;
+        route.header.table = RouteHeader::RT_TABLE_MAIN;
+        route.header.scope = RouteScope::Host;
+        route.header.kind = RouteType::Local;
         route.attributes.push(RouteAttribute::Oif(LO));
         route.attributes.extend(attribute);
         route
@@ -169,7 +166,7 @@ fn add_to(interface: u32, address: IpAddr) -> io::Result<()> {
     let header = &mut message.header;
     (header.family, header.prefix_len) =
         if address.is_ipv4() { (AddressFamily::Inet, 32) } else { (AddressFamily::Inet6, 128) };
-    (header.index, header.flags) = (interface, AddressHeaderFlags::Nodad);
+    (header.index, header.flags) = (interface, AddressHeaderFlags::NoDad);
     message.attributes.push(AddressAttribute::Local(address));
     create(RouteNetlinkMessage::NewAddress(message))
 }

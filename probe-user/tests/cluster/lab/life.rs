@@ -28,7 +28,7 @@ fn a_lab_is_healthy_can_be_looked_into_and_leaves_nothing() {
 
     // On a node, psql uses the socket. Elsewhere, it uses HAProxy, so writes reach the leader.
     assert_eq!(name.sql("pg1", "SELECT inet_server_addr() IS NULL"), "t");
-    let leader_address = Machine::named(&leader).unwrap().address().to_string();
+    let leader_address = Machine::named(&leader).unwrap().address.to_string();
     assert_eq!(
         name.sql("mon", "CREATE TABLE t (i int); SELECT host(inet_server_addr())"),
         format!("CREATE TABLE\n{leader_address}")

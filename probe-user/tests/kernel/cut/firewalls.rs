@@ -1,11 +1,12 @@
 //! Tests cuts by nft beside the rules of other programs.
 
-use std::{convert::Infallible, sync::Once};
+use std::sync::Once;
 
+use libc::NETLINK_NETFILTER;
 use netsplit_host::netlink::ask_of;
-use rtnetlink::{
-    packet_core::{NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader, NetlinkSerializable},
-    sys::protocols::NETLINK_NETFILTER,
+use rtnetlink::packet_core::{
+    DecodeError, EmitWriter, Emitable, EncodeError, NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader,
+    NetlinkMessagePayload,
 };
 
 use crate::{
@@ -156,25 +157,22 @@ fn containers_behind_nat_are_cut_unless_the_rule_spares_forwarded_packets() {
 /// A request for all counters, or one of them. While the first one is read, another program deletes a table.
 struct Counter;
 
-impl NetlinkSerializable for Counter {
+impl NetlinkMessagePayload for Counter {
     /// `NFNL_SUBSYS_NFTABLES` and `NFT_MSG_GETOBJ`.
     fn message_type(&self) -> u16 {
         0x0a13
     }
+}
 
-    fn buffer_len(&self) -> usize {
-        4
-    }
-
-    fn serialize(&self, buffer: &mut [u8]) {
-        buffer.fill(0);
+impl Emitable for Counter {
+    fn emit_value(&self, out: &mut EmitWriter<'_>) -> Result<(), EncodeError> {
+        out.append(&[0; 4]);
+        Ok(())
     }
 }
 
 impl NetlinkDeserializable for Counter {
-    type Error = Infallible;
-
-    fn deserialize(_: &NetlinkHeader, _: &[u8]) -> Result<Self, Infallible> {
+    fn deserialize(_: &NetlinkHeader, _: &[u8]) -> Result<Self, DecodeError> {
         static CHANGE: Once = Once::new();
         CHANGE.call_once(|| drop(run_line("nft delete table inet going")));
         Ok(Self)

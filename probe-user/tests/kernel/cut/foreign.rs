@@ -1,12 +1,13 @@
 //! Tests that netsplit does not remove or disturb programs, qdiscs and rules of other programs.
 
+use std::ffi::CString;
 use std::time::Duration;
 
 use aya::{
     Ebpf,
     programs::{
         LinkOrder, SchedClassifier, TcAttachType, Xdp, XdpMode,
-        tc::{NlOptions, TcAttachOptions, qdisc_add_clsact},
+        tc::{NlOptions, TcAttach, qdisc_add_clsact},
     },
 };
 use netsplit_agent::{
@@ -38,7 +39,7 @@ impl ForeignXdp {
             let mut loaded = Ebpf::load(OBJECT).unwrap();
             let program: &mut Xdp = loaded.program_mut("netsplit_xdp").unwrap().try_into().unwrap();
             program.load().unwrap();
-            program.attach(interface, XdpMode::Skb).unwrap();
+            program.attach(&CString::new(interface).unwrap(), XdpMode::Skb).unwrap();
             let id = program.info().unwrap().id();
             Self { target: target.clone(), _loaded: loaded, id }
         })
@@ -82,11 +83,11 @@ fn a_foreign_xdp_program_stays_and_tc_lives_beside_it() {
 }
 
 /// Attaches a classifier that is not netsplit's to the node's `eth0`. Returns what keeps it loaded, and its id.
-pub(super) fn foreign_classifier(pair: &Pair, options: TcAttachOptions) -> (Ebpf, u32) {
+pub(super) fn foreign_classifier(pair: &Pair, options: TcAttach) -> (Ebpf, u32) {
     let mut loaded = Ebpf::load(OBJECT).unwrap();
     let program: &mut SchedClassifier = loaded.program_mut("netsplit_out").unwrap().try_into().unwrap();
     program.load().unwrap();
-    let attach = || program.attach_with_options("eth0", TcAttachType::Ingress, options);
+    let attach = || program.attach(c"eth0", options);
     within(&pair.node_target(), attach).unwrap().unwrap();
     let id = program.info().unwrap().id();
     (loaded, id)
@@ -126,8 +127,11 @@ fn a_foreign_qdisc_and_its_filters_stay() {
 fn a_foreign_filter_on_a_qdisc_that_netsplit_made_stays() {
     let pair = Pair::new();
     let guard = cut(&resetting(&pair, TcFlavour::Clsact));
-    assert!(within(&pair.node_target(), || qdisc_add_clsact("eth0")).unwrap().is_err(), "netsplit made it");
-    let options = TcAttachOptions::Netlink(NlOptions { priority: 50, ..NlOptions::default() });
+    assert!(within(&pair.node_target(), || qdisc_add_clsact(c"eth0")).unwrap().is_err(), "netsplit made it");
+    let options = TcAttach::Netlink {
+        parent: TcAttachType::Ingress.into(),
+        options: NlOptions { priority: 50, ..NlOptions::default() },
+    };
     let (_loaded, foreign) = foreign_classifier(&pair, options);
     guard.revert().unwrap();
     let left = filters(&pair);
@@ -142,7 +146,10 @@ fn a_foreign_filter_on_a_qdisc_that_netsplit_made_stays() {
 fn a_foreign_tcx_program_stays() {
     let pair = Pair::new();
     let _server = pair.serve();
-    let (_loaded, foreign) = foreign_classifier(&pair, TcAttachOptions::TcxOrder(LinkOrder::default()));
+    let (_loaded, foreign) = foreign_classifier(
+        &pair,
+        TcAttach::Tcx { attach_type: TcAttachType::Ingress, order: LinkOrder::default() },
+    );
     let guard = cut(&resetting(&pair, TcFlavour::Auto));
     assert_eq!(pair.connect(), Met::Refused);
     guard.revert().unwrap();

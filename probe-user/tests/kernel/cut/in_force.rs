@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command, time::Duration};
 
-use aya::programs::{LinkOrder, tc::TcAttachOptions};
+use aya::programs::{LinkOrder, TcAttachType, tc::TcAttach};
 use netsplit_agent::cut::parts_of;
 use netsplit_model::{
     cut::{BackendChoice, CutStatus},
@@ -147,7 +147,7 @@ fn the_library_reads_the_order_of_tcx_when_it_reverts() {
     for (order, count) in [(LinkOrder::first(), 1), (LinkOrder::last(), 0)] {
         let pair = Pair::new();
         let guard = cut(&request_by(BackendChoice::Tc, pair.node_target(), vec![rule()]));
-        let _foreign = foreign_classifier(&pair, TcAttachOptions::TcxOrder(order));
+        let _foreign = foreign_classifier(&pair, TcAttach::Tcx { attach_type: TcAttachType::Ingress, order });
         let lapses = lapses(&guard.revert().unwrap());
         assert_eq!(
             lapses.iter().filter(|it| it.contains("runs before netsplit's")).count(),

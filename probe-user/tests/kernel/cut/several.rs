@@ -59,6 +59,7 @@ pub(crate) fn apply_joined(
         since,
         deadline: since + lease,
         edges: Vec::new(),
+        nodes: targets.len(),
         last: targets.last().cloned(),
     };
     for node in &mut ready {

@@ -14,7 +14,7 @@ use aya::programs::{
     LinkOrder, ProgramError, ProgramInfo, SchedClassifier, TcAttachType, Xdp, XdpMode as AyaXdpMode,
     links::{FdLink, LinkError, PinnedLink},
     loaded_programs,
-    tc::TcAttachOptions,
+    tc::TcAttach,
 };
 use aya_obj::programs::XdpAttachType;
 
@@ -97,7 +97,7 @@ pub(super) fn runs_by_tc(
     direction: TcAttachType,
 ) -> Result<Option<Running>, DatapathError> {
     let Some(ours) = object::program_id(pins, name)? else { return Ok(None) };
-    let mut order: Vec<_> = tcx_programs(&interface.name, direction).into_iter().map(Some).collect();
+    let mut order: Vec<_> = tcx_programs(interface.index, direction).into_iter().map(Some).collect();
     let mut mode = AttachMode::Tcx;
     if !order.contains(&Some(ours)) {
         order.extend(clsact::order(interface.index, direction)?);
@@ -112,10 +112,10 @@ pub(super) fn runs_by_tc(
 }
 
 /// Returns the ids of the TCX programs at a hook in their order, or none if the kernel has no TCX.
-fn tcx_programs(interface: &str, direction: TcAttachType) -> Vec<u32> {
+fn tcx_programs(ifindex: u32, direction: TcAttachType) -> Vec<u32> {
     // The whole query fails if a foreign program is detached while it runs.
     const TRIES: usize = 3;
-    let query = || SchedClassifier::query_tcx(interface, direction);
+    let query = || SchedClassifier::query_tcx(ifindex, direction);
     let found = (0..TRIES).find_map(|_| query().ok()).map(|(_, programs)| programs);
     found.unwrap_or_default().iter().map(ProgramInfo::id).collect()
 }
@@ -246,7 +246,7 @@ fn attach_xdp(pins: &Pins, interface: &Interface, modes: &[AyaXdpMode]) -> Resul
     let mut program = Xdp::from_pin(pins.path(object::XDP), XdpAttachType::Interface).map_err(failed)?;
     let mut last = None;
     for &mode in modes {
-        match program.attach_to_if_index(interface.index, mode) {
+        match program.attach(interface.index, mode) {
             Ok(id) => {
                 let link = program.take_link(id).map_err(failed)?;
                 pin_link(pins, FdLink::try_from(link), Attachment::Xdp, interface.index)?;
@@ -280,7 +280,7 @@ fn attach_tc(
 ) -> Result<AttachMode, DatapathError> {
     let (name, hook, described) = match direction {
         TcAttachType::Egress => (object::TC_EGRESS, Attachment::TcEgress, "the TC egress program"),
-        _ => (object::TC_INGRESS, Attachment::TcIngress, "the TC ingress program"),
+        TcAttachType::Ingress => (object::TC_INGRESS, Attachment::TcIngress, "the TC ingress program"),
     };
     let failed = |source| DatapathError::Attach {
         program: described,
@@ -291,8 +291,8 @@ fn attach_tc(
     let mut program = SchedClassifier::from_pin(pins.path(name)).map_err(failed)?;
     if flavour != TcFlavour::Clsact {
         // Attached first: after a foreign program that returns "accept", ours would not run.
-        let first = TcAttachOptions::TcxOrder(LinkOrder::first());
-        match program.attach_with_options(&interface.name, direction, first) {
+        let first = TcAttach::Tcx { attach_type: direction, order: LinkOrder::first() };
+        match program.attach(interface.index, first) {
             Ok(id) => {
                 let link = program.take_link(id).map_err(failed)?;
                 pin_link(pins, FdLink::try_from(link), hook, interface.index)?;

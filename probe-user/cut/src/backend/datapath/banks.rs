@@ -66,7 +66,7 @@ fn control(pins: &Pins) -> Result<Control, DatapathError> {
 }
 
 pub(super) fn set_control(pins: &Pins, control: Control) -> Result<(), DatapathError> {
-    array::<Control>(pins, CONTROL)?.set(0, control, 0).map_err(written(CONTROL))
+    array::<Control>(pins, CONTROL)?.set(0, &control, 0).map_err(written(CONTROL))
 }
 
 pub(super) fn check_version(pins: &Pins) -> Result<(), DatapathError> {
@@ -108,7 +108,7 @@ fn starts_at(pins: &Pins) -> Result<u64, DatapathError> {
 
 /// Makes the joined datapaths use their staged banks from this moment on the boot clock, or [`NO_START`] for never.
 pub(super) fn set_start(pins: &Pins, at_ns: u64) -> Result<(), DatapathError> {
-    array(pins, STARTS_AT)?.set(0, at_ns, 0).map_err(written(STARTS_AT))
+    array(pins, STARTS_AT)?.set(0, &at_ns, 0).map_err(written(STARTS_AT))
 }
 
 /// Cancels a start that has not happened yet.
@@ -186,7 +186,7 @@ fn stage_interfaces(pins: &Pins, bank: u32, tables: &Tables) -> Result<(), Datap
         interfaces.remove(&key).map_err(written(MAP))?;
     }
     for (&ifindex, mask) in &tables.interfaces {
-        interfaces.insert(InterfaceKey { bank, ifindex }, mask, 0).map_err(written(MAP))?;
+        interfaces.insert(&InterfaceKey { bank, ifindex }, mask, 0).map_err(written(MAP))?;
     }
     Ok(())
 }
@@ -275,7 +275,7 @@ fn write_pages(pins: &Pins, place: u32, value: &impl Serialize) -> Result<(), Da
             bytes: [0; JOURNAL_PAGE_BYTES],
         };
         page.bytes[..chunk.len()].copy_from_slice(chunk);
-        pages.insert(page_key(place, number), page, 0).map_err(written(MAP))?;
+        pages.insert(&page_key(place, number), &page, 0).map_err(written(MAP))?;
     }
     Ok(())
 }
@@ -337,7 +337,7 @@ pub(super) fn clear_counters(pins: &Pins, counters: &[u32]) -> Result<(), Datapa
     let mut states = array::<RuleState>(pins, STATES)?;
     counters
         .iter()
-        .try_for_each(|&counter| states.set(counter, RuleState::default(), 0).map_err(written(STATES)))
+        .try_for_each(|&counter| states.set(counter, &RuleState::default(), 0).map_err(written(STATES)))
 }
 
 /// The map with the state of narrowed rules.

@@ -10,13 +10,13 @@
 
 use aya::programs::{
     SchedClassifier, TcAttachType,
-    tc::{NlOptions, SchedClassifierLink, TcAttachOptions, TcError, TcHandle, qdisc_add_clsact},
+    tc::{NlOptions, SchedClassifierLink, TcAttach, TcError, TcHandle, qdisc_add_clsact},
 };
 use rtnetlink::{
-    packet_core::{NLM_F_ACK, NLM_F_DUMP, Nla, NlasIterator},
+    packet_core::{NLM_F_ACK, NLM_F_DUMP},
     packet_route::{
         RouteNetlinkMessage,
-        tc::{TcAttribute, TcHandle as Parent, TcMessage, TcOption},
+        tc::{TcAttribute, TcFilterBpfOption, TcHandle as Parent, TcMessage, TcOption},
     },
 };
 
@@ -55,9 +55,12 @@ pub(super) fn attach(
     // Without a priority, the kernel puts our filter first. After a foreign filter that returns "accept", ours would
     // not run.
     let handle = if made { ON_OUR_QDISC.into() } else { TcHandle::AUTO_ASSIGN };
-    let options = TcAttachOptions::Netlink(NlOptions { handle, ..NlOptions::default() });
-    let id = program.attach_with_options(&interface.name, direction, options).map_err(|source| {
-        DatapathError::Attach { program: name, interface: interface.name.clone(), source: Box::new(source) }
+    let options =
+        TcAttach::Netlink { parent: direction.into(), options: NlOptions { handle, ..NlOptions::default() } };
+    let id = program.attach(interface.index, options).map_err(|source| DatapathError::Attach {
+        program: name,
+        interface: interface.name.clone(),
+        source: Box::new(source),
     })?;
     if let Ok(link) = program.take_link(id) {
         // Dropping the link would detach the filter.
@@ -95,7 +98,7 @@ fn ensure_qdisc(
     if present {
         return Ok(());
     }
-    match qdisc_add_clsact(&interface.name) {
+    match qdisc_add_clsact(interface.index) {
         Ok(()) | Err(TcError::AlreadyAttached) => Ok(()),
         Err(error) => Err(failed(&interface.name, "created")(Box::new(error))),
     }
@@ -130,9 +133,9 @@ fn detach_from(ifindex: u32, programs: &[u32], made_qdisc: bool) -> Result<usize
         return Ok(0);
     };
     for Filter { direction, priority, handle, .. } in &met {
-        // Dropping the link detaches the filter. It needs the current name, because interfaces can be renamed.
+        // Dropping the link detaches the filter.
         let handle = TcHandle::from(*handle);
-        drop(SchedClassifierLink::attached(&interface.name, *direction, *priority, handle, None));
+        drop(SchedClassifierLink::attached(ifindex, (*direction).into(), *priority, handle, None));
     }
     let made_qdisc = made_qdisc || met.iter().any(|filter| filter.handle == ON_OUR_QDISC);
     if made_qdisc && qdiscs()?.contains(&ifindex) && filters(ifindex)?.is_empty() {
@@ -147,7 +150,7 @@ pub(super) fn sweep(programs: &[u32]) -> Result<usize, DatapathError> {
 }
 
 fn remove_qdisc(interface: &Interface) -> Result<(), DatapathError> {
-    let qdisc = RouteNetlinkMessage::DelQueueDiscipline(on(interface.index, Parent::CLSACT));
+    let qdisc = RouteNetlinkMessage::DelQdisc(on(interface.index, Parent::CLSACT));
     ask(qdisc, NLM_F_ACK).map(drop).map_err(|error| failed(&interface.name, "removed")(Box::new(error)))
 }
 
@@ -168,11 +171,11 @@ fn on(ifindex: u32, parent: Parent) -> TcMessage {
 }
 
 fn qdiscs() -> Result<Vec<u32>, InterfaceError> {
-    let question = RouteNetlinkMessage::GetQueueDiscipline(TcMessage::default());
+    let question = RouteNetlinkMessage::GetQdisc(TcMessage::default());
     let answers = ask(question, NLM_F_DUMP).map_err(InterfaceError::List)?;
     let is_clsact = |it: &TcAttribute| matches!(it, TcAttribute::Kind(kind) if kind == "clsact");
     let found = answers.iter().filter_map(|answer| match answer {
-        RouteNetlinkMessage::NewQueueDiscipline(qdisc) if qdisc.attributes.iter().any(is_clsact) => {
+        RouteNetlinkMessage::NewQdisc(qdisc) if qdisc.attributes.iter().any(is_clsact) => {
             u32::try_from(qdisc.header.index).ok()
         }
         _ => None,
@@ -186,11 +189,11 @@ fn filters(ifindex: u32) -> Result<Vec<Filter>, InterfaceError> {
     for (direction, minor) in
         [(TcAttachType::Ingress, Parent::MIN_INGRESS), (TcAttachType::Egress, Parent::MIN_EGRESS)]
     {
-        let parent = Parent { major: Parent::CLSACT.major, minor };
-        let question = RouteNetlinkMessage::GetTrafficFilter(on(ifindex, parent));
+        let parent = Parent::new(Parent::CLSACT.major, minor);
+        let question = RouteNetlinkMessage::GetFilter(on(ifindex, parent));
         let answers = ask(question, NLM_F_DUMP).map_err(InterfaceError::List)?;
         found.extend(answers.iter().filter_map(|answer| match answer {
-            RouteNetlinkMessage::NewTrafficFilter(message) => Some(filter(direction, message)),
+            RouteNetlinkMessage::NewFilter(message) => Some(filter(direction, message)),
             _ => None,
         }));
     }
@@ -212,16 +215,7 @@ fn filter(direction: TcAttachType, message: &TcMessage) -> Filter {
     }
 }
 
-/// `TCA_BPF_ID` of `linux/pkt_cls.h`.
-const TCA_BPF_ID: u16 = 11;
-
-/// Returns the id of the program from a BPF filter's options, which are nested attributes in bytes.
-fn program(options: &TcOption) -> Option<u32> {
-    let TcOption::Other(options) = options else { return None };
-    let mut bytes = vec![0; options.value_len()];
-    options.emit_value(&mut bytes);
-    NlasIterator::new(&bytes)
-        .filter_map(Result::ok)
-        .find(|nla| nla.kind() == TCA_BPF_ID)
-        .and_then(|nla| Some(u32::from_ne_bytes(nla.value().try_into().ok()?)))
+/// Returns the id of the program, if this option of a filter has it.
+fn program(option: &TcOption) -> Option<u32> {
+    if let TcOption::Bpf(TcFilterBpfOption::ProgId(id)) = option { Some(*id) } else { None }
 }

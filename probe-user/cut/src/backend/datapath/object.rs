@@ -3,10 +3,7 @@
 //!
 //! Most of the time of an `apply` is spent in the verifier, and most cuts need only one program.
 
-use std::{
-    collections::BTreeMap,
-    sync::{LazyLock, Mutex},
-};
+use std::collections::BTreeMap;
 
 use aya::{
     Ebpf, EbpfLoader,
@@ -15,15 +12,10 @@ use aya::{
 };
 use aya_log::EbpfLogger;
 use probe_ebpf::abi::{ABI_VERSION, Action, Control, Hook, NARROWED, TRACKING, Way, thorough};
-use rustix::{
-    process::{Resource, Rlimit, chroot, getrlimit, setrlimit},
-    thread::{UnshareFlags, unshare_unsafe},
-};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::{DatapathError, Lock, Pins, banks, connections::CONNECTIONS, error::load_error};
 use crate::backend::{HostId, kernels::Release};
-use netsplit_host::on_own_thread;
-use netsplit_model::lock;
 
 /// The programs, built by `cargo xtask build-ebpf`. The object is committed so that an ordinary build needs no eBPF
 /// toolchain.
@@ -186,24 +178,6 @@ fn share_start(lock: &Lock, pins: &Pins) {
     }
 }
 
-/// The loaders for all datapaths, one for each choice of [`LargeMaps`].
-static LOADERS: [LazyLock<Mutex<EbpfLoader<'static>>>; 4] = [const { LazyLock::new(new_loader) }; 4];
-
-/// aya reads all of the kernel's types for a new loader, which takes as long as everything else, and the object does not need them. So it gets a
-/// thread that does not see them.
-fn new_loader() -> Mutex<EbpfLoader<'static>> {
-    let mut loader = on_own_thread(|| {
-        // SAFETY: only this thread's root is separated from that of the other threads, and this thread ends here.
-        let separated = unsafe { unshare_unsafe(UnshareFlags::FS) };
-        if let Err(error) = separated.and_then(|()| chroot("/proc/self/fdinfo")) {
-            tracing::debug!(%error, "the kernel's types are read in vain");
-        }
-        EbpfLoader::new()
-    });
-    loader.btf(None);
-    Mutex::new(loader)
-}
-
 /// Raises this process's limit of locked memory. Before Linux 5.11, all maps and programs of a user count against it.
 pub(super) fn allow_locked_memory() {
     if Release::running().is_some_and(|release| release >= Release(5, 11)) {
@@ -219,8 +193,7 @@ pub(super) fn allow_locked_memory() {
 /// Opens the object with the pinned maps. Creates those that are missing.
 fn open(pins: &Pins, large: LargeMaps) -> Result<Ebpf, DatapathError> {
     allow_locked_memory();
-    // Each use sets all its options, so a panic in an earlier one does no harm.
-    let mut loader = lock(&LOADERS[usize::from(large.of_flows) + 2 * usize::from(large.of_connections)]);
+    let mut loader = EbpfLoader::new();
     let level = log_level();
     loader.override_global("AYA_LOG_LEVEL", level, false).override_global("LOGS_HITS", level, true);
     for name in MAPS {

@@ -35,7 +35,7 @@ impl Datapath {
         object::ensure(&self.pins, &[object::BANK_SEEN])?;
         let mut seen = banks::array::<Sightings>(&self.pins, banks::SEEN)?;
         for bank in 0..2 {
-            seen.set(bank, Sightings::default(), 0).map_err(banks::written(banks::SEEN))?;
+            seen.set(bank, &Sightings::default(), 0).map_err(banks::written(banks::SEEN))?;
         }
         let timer = Timer::new(&object::program_fd(&self.pins, object::BANK_SEEN)?).inspect_err(|error| {
             tracing::debug!(%error, "the start of a cut is not measured exactly");

@@ -56,7 +56,7 @@ fn link(message: &LinkMessage, all: &[LinkMessage]) -> Result<Link, InterfaceErr
         }
     }
     let is_ip_tunnel = matches!(found.kind.as_deref(), Some("ipip" | "gre" | "sit" | "ip6tnl" | "ip6gre"));
-    if is_ip_tunnel && !message.header.flags.contains(LinkFlags::Pointopoint) {
+    if is_ip_tunnel && !message.header.flags.contains(LinkFlags::PointToPoint) {
         link.remote_end = RemoteEnd::InRoute;
     }
     let has_ports = || all.iter().any(|it| it.attributes.contains(&LinkAttribute::Controller(link.index)));

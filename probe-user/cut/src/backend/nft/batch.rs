@@ -2,13 +2,14 @@
 
 use std::io;
 
+use libc::NETLINK_NETFILTER;
 use nftables::{
     schema::{FlushObject, NfCmd, NfListObject},
     types::NfFamily,
 };
 use rtnetlink::{
     packet_core::{NLM_F_CREATE, NLM_F_REQUEST},
-    sys::{Socket, SocketAddr, protocols::NETLINK_NETFILTER},
+    sys::{Socket, SocketAddr},
 };
 
 use super::{
@@ -94,7 +95,7 @@ pub(super) fn commit(changes: &[Change]) -> Result<(), NftError> {
 fn send(bytes: &[u8]) -> io::Result<()> {
     let socket = Socket::new(NETLINK_NETFILTER)?;
     socket.send_to(bytes, &SocketAddr::new(0, 0), 0)?;
-    socket.set_non_blocking(true)?;
+    socket.set_nonblocking(true)?;
     match socket.recv_from_full() {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(()),
         Err(error) => Err(error),

@@ -3,9 +3,10 @@
 
 use std::io;
 
+use libc::NETLINK_NETFILTER;
 use rtnetlink::{
     packet_core::{NLM_F_ACK, NLM_F_REQUEST},
-    sys::{Socket, SocketAddr, protocols::NETLINK_NETFILTER},
+    sys::{Socket, SocketAddr},
 };
 
 use super::table::families;

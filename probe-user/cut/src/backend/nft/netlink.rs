@@ -6,12 +6,10 @@ use std::{
     io,
 };
 
-use rtnetlink::{
-    packet_core::{
-        DecodeError, NLA_F_NESTED, NLM_F_DUMP, NetlinkDeserializable, NetlinkHeader, NetlinkSerializable,
-        NlasIterator,
-    },
-    sys::protocols::NETLINK_NETFILTER,
+use libc::NETLINK_NETFILTER;
+use rtnetlink::packet_core::{
+    DecodeError, EmitWriter, Emitable, EncodeError, NLA_F_NESTED, NLM_F_DUMP, NetlinkDeserializable,
+    NetlinkHeader, NetlinkMessagePayload, NlasIterator,
 };
 
 use super::{NftError, script::TABLE};
@@ -41,23 +39,20 @@ struct Message {
     attributes: Vec<u8>,
 }
 
-impl NetlinkSerializable for Message {
+impl NetlinkMessagePayload for Message {
     fn message_type(&self) -> u16 {
         SUBSYSTEM | self.kind
     }
+}
 
-    fn buffer_len(&self) -> usize {
-        HEADER + self.attributes.len()
-    }
-
-    fn serialize(&self, buffer: &mut [u8]) {
-        buffer.copy_from_slice(&[&[self.family, 0, 0, 0], &self.attributes[..]].concat());
+impl Emitable for Message {
+    fn emit_value(&self, out: &mut EmitWriter<'_>) -> Result<(), EncodeError> {
+        out.append(&[&[self.family, 0, 0, 0], &self.attributes[..]].concat());
+        Ok(())
     }
 }
 
 impl NetlinkDeserializable for Message {
-    type Error = DecodeError;
-
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         let (family, attributes) =
             (payload.first().copied().unwrap_or_default(), payload.get(HEADER..).unwrap_or_default());
@@ -67,11 +62,8 @@ impl NetlinkDeserializable for Message {
 
 /// Returns the values of the attributes with this number.
 fn each(attributes: &[u8], number: u16) -> impl Iterator<Item = &[u8]> {
-    let all = NlasIterator::new(attributes).map_while(Result::ok).filter(move |it| it.kind() == number);
-    all.filter_map(|it| {
-        let length = usize::from(it.length());
-        it.into_inner().get(4..length)
-    })
+    let all = NlasIterator::new(attributes).into_iter().flatten();
+    all.filter(move |it| it.kind_bare() == number).map(|it| it.value())
 }
 
 /// Returns the value of the attribute at the end of a path through nested ones.

@@ -3,11 +3,7 @@
 //! netfilter finds the cgroup of every packet's socket, but the user only of one that leaves. So a rule for a user knows the arrivals by sets: the
 //! user's sockets when the cut begins, and the flows of all packets that the user sends from then on.
 
-use std::{
-    fmt::Write,
-    fs,
-    net::{IpAddr, SocketAddr},
-};
+use std::{fmt::Write, fs, net::SocketAddr};
 
 use probe_ebpf::{
     decode::protocol::{TCP, UDP},

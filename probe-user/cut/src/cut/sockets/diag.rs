@@ -5,6 +5,7 @@ use std::{
     net::SocketAddr,
 };
 
+use libc::NETLINK_SOCK_DIAG;
 use netlink_packet_core::{
     NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkMessage, NetlinkPayload, NetlinkSerializable,
 };
@@ -13,7 +14,7 @@ use netlink_packet_sock_diag::{
     TCP_SYN_RECV,
     inet::{ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags},
 };
-use netlink_sys::{Socket, SocketAddr as NetlinkAddress, protocols::NETLINK_SOCK_DIAG};
+use netlink_sys::{Socket, SocketAddr as NetlinkAddress};
 
 use super::route::RouteQuery;
 use crate::backend::InterfaceError;
@@ -98,7 +99,7 @@ pub(super) struct Diag(Socket);
 impl Diag {
     /// Opens it for the calling thread's network namespace.
     pub(super) fn open() -> Result<Self, SocketError> {
-        let mut socket = Socket::new(NETLINK_SOCK_DIAG)?;
+        let socket = Socket::new(NETLINK_SOCK_DIAG)?;
         socket.bind_auto()?;
         socket.connect(&NetlinkAddress::new(0, 0))?;
         Ok(Self(socket))

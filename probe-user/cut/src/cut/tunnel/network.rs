@@ -152,9 +152,8 @@ impl Network {
         let question = RouteMessageBuilder::<IpAddr>::new()
             .destination_prefix(address, IpNet::from(address).prefix_len());
         // An error of the kernel means that there is no route.
-        let found =
-            question.into_iter().flat_map(|question| routes(question.build(), NLM_F_ACK).unwrap_or_default());
-        found.flat_map(|(_, index)| self.stack(index, true)).collect()
+        let found = routes(question.build(), NLM_F_ACK).unwrap_or_default();
+        found.into_iter().flat_map(|(_, index)| self.stack(index, true)).collect()
     }
 
     /// Returns an interface and all below it. `is_certain` says whether the packets must pass that interface.
@@ -182,7 +181,7 @@ fn link(message: LinkMessage) -> Link {
     let is_upper = |info: &LinkInfo| {
         matches!(
             info,
-            LinkInfo::Kind(InfoKind::Vlan | InfoKind::MacVlan | InfoKind::IpVlan | InfoKind::MacSec)
+            LinkInfo::Kind(InfoKind::Vlan | InfoKind::MacVlan | InfoKind::IpVlan | InfoKind::Macsec)
         )
     };
     link.lower = link.lower.filter(|_| !leads_elsewhere && settings.iter().any(is_upper));

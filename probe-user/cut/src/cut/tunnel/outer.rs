@@ -137,7 +137,11 @@ fn of_one_end(data: &InfoData) -> Option<Outer> {
             setting!(all, InfoGeneve::Port),
         ),
         InfoData::IpTunnel(all) => {
-            (setting!(all, InfoIpTunnel::Remote), setting!(all, InfoIpTunnel::EncapDPort))
+            let remote = setting!(all, InfoIpTunnel::Remote).map(IpAddr::V4);
+            (
+                remote.or(setting!(all, InfoIpTunnel::Remote6).map(IpAddr::V6)),
+                setting!(all, InfoIpTunnel::EncapDstPort),
+            )
         }
         InfoData::GreTun(all) | InfoData::GreTap(all) => {
             (setting!(all, InfoGre::Remote).map(IpAddr::V4), setting!(all, InfoGre::DestinationPort))
@@ -154,8 +158,8 @@ fn of_vxlan(all: &[InfoVxlan], mut ends: BTreeSet<IpAddr>) -> Vec<Outer> {
     ends.extend(
         setting!(all, InfoVxlan::Group).map(IpAddr::V4).or(setting!(all, InfoVxlan::Group6).map(IpAddr::V6)),
     );
-    let sources = setting!(all, InfoVxlan::PortRange).filter(|(first, last)| first < last);
-    let sources = sources.map_or(EPHEMERAL, |(first, last)| PortRange { first, last });
+    let sources = setting!(all, InfoVxlan::PortRange).filter(|range| range.low < range.high);
+    let sources = sources.map_or(EPHEMERAL, |range| PortRange { first: range.low, last: range.high });
     let to = |remote| Outer::to_port(remote, setting!(all, InfoVxlan::Port).unwrap_or(0), sources);
     if ends.is_empty() { vec![to(None)] } else { ends.into_iter().map(Some).map(to).collect() }
 }
@@ -169,12 +173,10 @@ fn forwarding_ends(index: u32) -> BTreeSet<IpAddr> {
         RouteNetlinkMessage::NewNeighbour(entry) if entry.header.ifindex == index => entry.attributes,
         _ => Vec::new(),
     });
-    let end = |attribute| {
-        let NeighbourAttribute::Destination(NeighbourAddress::Other(bytes)) = attribute else { return None };
-        <[u8; 4]>::try_from(bytes)
-            .map(IpAddr::from)
-            .or_else(|bytes| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
-            .ok()
+    let end = |attribute| match attribute {
+        NeighbourAttribute::Destination(NeighbourAddress::Inet(end)) => Some(IpAddr::V4(end)),
+        NeighbourAttribute::Destination(NeighbourAddress::Inet6(end)) => Some(IpAddr::V6(end)),
+        _ => None,
     };
     attributes.filter_map(end).collect()
 }

@@ -4,7 +4,6 @@
 //! and the session takes no connection from its pools.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     time::Duration,
 };

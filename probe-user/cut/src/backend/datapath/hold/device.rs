@@ -16,10 +16,7 @@ use probe_ebpf::decode::{ETHERTYPE_VLAN, VLAN_IDENTIFIER};
 use rtnetlink::{
     LinkUnspec,
     packet_core::NLM_F_ACK,
-    packet_route::{
-        RouteNetlinkMessage,
-        link::{LinkAttribute, LinkMessage},
-    },
+    packet_route::{RouteNetlinkMessage, link::LinkMessage},
 };
 
 use super::{DEVICE, Ending, is_device};
@@ -115,10 +112,7 @@ impl Device {
         // Without an address, the kernel does not search for neighbours or routers. Without IPv6, the file does not
         // exist.
         let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{}/disable_ipv6", self.name), "1");
-        let up = LinkUnspec::new_with_name(&self.name)
-            .append_extra_attribute(LinkAttribute::TxQueueLen(QUEUE_PACKETS))
-            .up()
-            .build();
+        let up = LinkUnspec::new_with_name(&self.name).txqueuelen(QUEUE_PACKETS).up().build();
         change(up)?;
         let found = interfaces(None)?.into_iter().find(|interface| interface.name == self.name);
         found

@@ -90,8 +90,8 @@ impl DelayRoutes {
         let mut ours = Vec::new();
         for (tag, order) in (1..).zip(&orders.packets) {
             let (key, route) = (order.key(), DelayRoute { device, tag });
-            origins.insert(route, key, 0).map_err(banks::written(ORIGINS))?;
-            lanes.insert(key, route, 0).map_err(banks::written(LANES))?;
+            origins.insert(&route, &key, 0).map_err(banks::written(ORIGINS))?;
+            lanes.insert(&key, &route, 0).map_err(banks::written(LANES))?;
             ours.push((key, route));
         }
         Ok(Self { lanes, origins, held_until, ours })
@@ -102,7 +102,7 @@ impl DelayRoutes {
         let until_ns = (BootInstant::now() + GOOD_FOR).ns;
         let counters: BTreeSet<u32> = self.ours.iter().map(|(key, _)| key.counter).collect();
         counters.into_iter().try_for_each(|counter| {
-            self.held_until.set(counter, until_ns, 0).map_err(banks::written(HELD_UNTIL))
+            self.held_until.set(counter, &until_ns, 0).map_err(banks::written(HELD_UNTIL))
         })
     }
 
@@ -166,7 +166,9 @@ pub(in crate::backend::datapath) fn works(pins: &Pins, counter: u32) -> Result<b
 pub(in crate::backend::datapath) fn clear(pins: &Pins, counters: &[u32]) -> Result<(), DatapathError> {
     take(pins, |counter| counters.contains(&counter))?;
     let mut held_until = banks::array::<u64>(pins, HELD_UNTIL)?;
-    counters.iter().try_for_each(|&counter| held_until.set(counter, 0, 0).map_err(banks::written(HELD_UNTIL)))
+    counters
+        .iter()
+        .try_for_each(|&counter| held_until.set(counter, &0, 0).map_err(banks::written(HELD_UNTIL)))
 }
 
 /// The work of one holder.

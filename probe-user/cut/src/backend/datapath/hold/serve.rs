@@ -10,7 +10,7 @@ use std::{
 
 use aya::programs::{
     SchedClassifier, TcAttachType,
-    tc::{TcAttachOptions, qdisc_add_clsact},
+    tc::{TcAttach, qdisc_add_clsact},
 };
 use probe_ebpf::abi::LOOPBACK_IFINDEX;
 use rustix::{
@@ -92,7 +92,7 @@ fn prepare<R: BufRead + AsFd>(mut words: R) -> Result<Serving<R>, DatapathError>
     let inside = Path::new("/proc/self/fd").join(home.as_raw_fd().to_string());
     let (index, program, has_table) = within_file(&inside, || {
         let index = device.bring_up().map_err(HoldError::namespace)?;
-        let program = listen(&pins, device.name())?;
+        let program = listen(&pins, device.name(), index)?;
         let has_table = orders.packets.iter().any(|order| order.ifindex == LOOPBACK_IFINDEX) && has_nat();
         if has_table {
             untracked::add(index).map_err(|error| {
@@ -120,22 +120,23 @@ fn prepare<R: BufRead + AsFd>(mut words: R) -> Result<Serving<R>, DatapathError>
 }
 
 /// Attaches the program that sends frames on when the holder has sent them back.
-fn listen(pins: &Pins, device: &str) -> Result<SchedClassifier, DatapathError> {
+fn listen(pins: &Pins, device: &str, ifindex: u32) -> Result<SchedClassifier, DatapathError> {
     let failed = |source| DatapathError::Attach {
         program: "the program that hands delayed packets in",
         interface: device.to_owned(),
         source: Box::new(source),
     };
     let mut program = SchedClassifier::from_pin(pins.path(RETURN)).map_err(failed)?;
-    let by_tcx = TcAttachOptions::TcxOrder(aya::programs::LinkOrder::default());
-    if program.attach_with_options(device, TcAttachType::Ingress, by_tcx).is_err() {
+    let by_tcx =
+        TcAttach::Tcx { attach_type: TcAttachType::Ingress, order: aya::programs::LinkOrder::default() };
+    if program.attach(ifindex, by_tcx).is_err() {
         // Linux before 6.6. The kernel removes the qdisc with the device.
-        qdisc_add_clsact(device).map_err(|error| DatapathError::Clsact {
+        qdisc_add_clsact(ifindex).map_err(|error| DatapathError::Clsact {
             interface: device.to_owned(),
             verb: "created",
             source: Box::new(error),
         })?;
-        program.attach(device, TcAttachType::Ingress).map_err(failed)?;
+        program.attach(ifindex, TcAttachType::Ingress).map_err(failed)?;
     }
     Ok(program)
 }

@@ -4,8 +4,9 @@ use netsplit_cut::backend::{has_had_nat, warn_of_doubts};
 use netsplit_model::{
     cluster::{Inventory, Sites},
     consequence::Consequence,
-    cut::{CutDoubt, CutStatus, DoubtKind},
+    cut::CutStatus,
     document::in_a_row,
+    proof::{CutDoubt, DoubtKind},
 };
 
 /// Returns a doubt for each way around these parts of a cut. If their nodes show none, it names the NAT of a lab.

@@ -7,13 +7,17 @@ use std::{
     time::Duration,
 };
 
-use crate::system::discover_for;
-use crate::{doubts::doubts, inspect::inspect, observe::Watch, system::observed};
+use crate::{
+    doubts::doubts,
+    inspect::inspect,
+    observe::Watch,
+    system::{discover_for, observed},
+};
 use netsplit_act::{self as act, UntilEnd};
 use netsplit_cut::{
     HitCount, OtherCuts,
-    backend::{RevertScope, why_nft},
-    cut::{self, CutError, Ready},
+    backend::{CutError, RevertScope, why_nft},
+    cut::{self, Ready},
     examine::examine,
     explain,
     probe::{ProbeHosts, Prover, ThisMachine, probe_edges},
@@ -21,21 +25,19 @@ use netsplit_cut::{
 use netsplit_host::{
     Following, Process, ServiceManager, check_whereabouts, identify, is_own, own_name, secrets, servers_of,
 };
-use netsplit_model::agent::CutNodes;
-use netsplit_model::agent::WhenBusy;
 use netsplit_model::{
     agent::{
-        ActionRequest, Agent, Answer, HostFacts, Operation, RefusalReason, Refused, Request, StopCheck,
-        UndoScript, Watching,
+        ActionRequest, Agent, Answer, CutNodes, HostFacts, Operation, RefusalReason, Refused, Request,
+        StopCheck, UndoScript, Watching, WhenBusy,
     },
     clients::ClusterIdentity,
     clock::BootInstant,
     cluster::{Inventory, Protected},
-    cut::{CutDoubt, CutId, CutRehearsal, CutRequest, CutStatus},
+    cut::{CutId, CutRehearsal, CutRequest, CutStatus},
     events::{Event, EventSink, OrphanedActions, Reverted, Source},
     lock,
     policy::{Found, Lookup, Plan},
-    proof::PlannedEdge,
+    proof::{CutDoubt, PlannedEdge},
 };
 use netsplit_observe::{ObserveError, connections, read_ids};
 use netsplit_postgres::{PATRONI, describe_machine, read_machine, try_paths};

@@ -5,9 +5,8 @@ use std::time::Duration;
 use crate::system::observed;
 pub use netsplit_cut::{HitCount, probe};
 use netsplit_model::{
-    agent::{RepeatedCommand, Watching},
+    agent::{ClientsOrder, RepeatedCommand, Watching},
     application::{ApplicationOrder, ProbeBy},
-    clients::ClientsOrder,
     cluster::Inventory,
     events::EventSink,
 };

@@ -23,11 +23,8 @@ use std::{
 
 use tokio::signal::unix::{SignalKind, signal};
 
-use netsplit_cut::{
-    backend::{HostId, missing_capabilities},
-    cut::own_connections,
-};
-use netsplit_host::{begin_of, block_on, drop_unneeded_capabilities, pod};
+use netsplit_cut::{backend::HostId, cut::own_connections};
+use netsplit_host::{begin_of, block_on, drop_unneeded_capabilities, missing_capabilities, pod};
 use netsplit_model::wire::{Hello, PROTOCOL, PodOrder};
 use session::Session;
 

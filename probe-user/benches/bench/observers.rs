@@ -18,8 +18,7 @@ use netsplit_agent::{host::within, observe::Watch};
 use netsplit_judge::recorder::Recorder;
 use netsplit_lab::{Lab, Options};
 use netsplit_model::{
-    agent::Watching,
-    clients::ClientsOrder,
+    agent::{ClientsOrder, Watching},
     cluster::{Inventory, Timings},
     events::ClientReady,
     lock,

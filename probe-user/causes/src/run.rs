@@ -15,8 +15,8 @@ use netsplit_model::{
     accept::Limit,
     clients::{ANY_SITE, APP},
     clock::{BootInstant, in_seconds},
-    cluster::{PatroniSetup, Target, lab_setting},
-    events::{Configured, Environment, Event, HostRuns, LeaderKey, OfKind, Standbys, Watched},
+    cluster::{HostRuns, PatroniSetup, Target, lab_setting},
+    events::{Configured, Environment, Event, LeaderKey, OfKind, Standbys, Watched},
     system::SystemKind,
 };
 use netsplit_record::{

@@ -4,7 +4,6 @@
 
 use netsplit_core::{
     application::{Application, leaves_in_background},
-    events::{AppCommand, AppEnded, AppExit, AppLine, Event, Source},
     secrets::Secrets,
 };
 
@@ -129,24 +128,6 @@ fn steps_keep_no_password() {
             secrets.add_scenario(&text);
             assert_eq!(secrets.in_text(&text), step);
         }
-    }
-}
-
-#[test]
-fn the_output_of_an_application_is_masked_and_its_name_is_not() {
-    let secrets = secrets_of("TOKEN=swordfish PGPASSWORD=shop x");
-    let (application, command, text) =
-        ("shop".to_owned(), AppCommand::Load, "shop: bad swordfish".to_owned());
-    let line = AppLine {
-        application: application.clone(),
-        command,
-        text: text.clone(),
-        left_out: 0,
-        unquoted: None,
-    };
-    let ended = AppEnded { application, command, exit: AppExit::Code(1), last_lines: vec![text] };
-    for event in [Event::now(None, Source::Log, None, line), Event::now(None, Source::Client, None, ended)] {
-        assert!(serde_json::to_string(&secrets.in_event(event)).unwrap().contains("shop: bad ***"));
     }
 }
 

@@ -15,11 +15,11 @@ use rustix::{
 
 use crate::{
     backend::{
-        Interface, InterfaceError, bring_up,
+        CutError, Interface, InterfaceError, bring_up,
         datapath::{Datapath, DatapathError, TestRunOutput, mount_private_bpffs, program_names},
         interfaces, link,
     },
-    cut::{self, CutError, Guard},
+    cut::{self, Guard},
 };
 use netsplit_host::on_own_thread;
 use netsplit_model::{

@@ -13,8 +13,8 @@ use std::{
 };
 
 use crate::{
-    backend::{CounterValues, ENFORCERS, Meter},
-    cut::{CutError, parts_of, try_watch_enforcement, with_names_checked},
+    backend::{CounterValues, CutError, ENFORCERS, Meter},
+    cut::{parts_of, try_watch_enforcement, with_names_checked},
 };
 use netsplit_host::ephemeral_ports;
 use netsplit_model::{

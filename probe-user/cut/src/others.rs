@@ -11,9 +11,9 @@ use std::{
 use crate::backend::{
     check_privilege,
     datapath::{CutRecord, Datapath},
-    missing_for_ebpf, nft_journals,
+    nft_journals,
 };
-use netsplit_host::{namespace_file, within_each};
+use netsplit_host::{missing_for_ebpf, namespace_file, within_each};
 use netsplit_model::{
     clock::BootInstant,
     cluster::Node,

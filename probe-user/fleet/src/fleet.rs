@@ -19,12 +19,12 @@ use cuts::{Cuts, FleetCut, together};
 use netsplit_agent::{cut::Connections, observe::probe::ProbeHosts};
 use netsplit_model::{
     agent::{
-        ActionOutcome, ActionRequest, Agent, Answer, CheckResult, Connection, HostFacts, Operation, PutBack,
-        RefusalReason, Refused, Request, Slots, StopCheck, TO_THE_END, UndoScript, Via,
+        ActionOutcome, ActionRequest, Agent, Answer, CheckResult, ClientsOrder, Connection, HostFacts,
+        Operation, PutBack, RefusalReason, Refused, Request, Slots, StopCheck, TO_THE_END, UndoScript, Via,
     },
     at_once,
     causes::in_a_line,
-    clients::{ClientOrder, ClientsOrder},
+    clients::ClientOrder,
     cluster::{Inventory, LogLocation, Node, Target},
     cut::CutRehearsal,
     events::{EventSink, HostSeen, LeftBehind, LogEntry, NodeRole},
@@ -38,7 +38,7 @@ use super::{
     kubernetes::{Announcer, ApiWatch, PodLogs, SeenAddresses, inspect_logs, look_up},
     members::{FleetMember, FleetMembers},
 };
-use netsplit_model::agent::CutNodes;
+use netsplit_model::{agent::CutNodes, events::roles_said_by};
 
 /// The agents of several hosts.
 pub struct Fleet {
@@ -167,7 +167,7 @@ impl Fleet {
 
     /// Joins the roles that each host sees of its own nodes.
     fn roles_by_commands(&self, stop: &StopCheck<'_>) -> Result<Roles, Refused> {
-        let mut roles = Roles::said_by(&self.node_roles(stop)?);
+        let mut roles = roles_said_by(&self.node_roles(stop)?);
         if self.has_groups {
             let ask = |_, member: &FleetMember| member.ask::<Roles>(Request::Roles, stop);
             let mut leaders = BTreeMap::<_, Vec<_>>::new();
@@ -221,7 +221,7 @@ impl Fleet {
         let events = events.clone();
         EventSink::to(move |event| {
             let found = event.after::<LogEntry>().map_or_default(|entry| digests.found_in(&entry.text));
-            events.send(found.in_event(event));
+            events.send(event.masked(&found));
         })
     }
 
@@ -480,7 +480,7 @@ impl Agent for Fleet {
             // Without a login that works over the network, each node can still say its own role.
             Request::Roles => self.members.of(&self.observer)?.agent.ask(request, stop).or_else(|refused| {
                 let said = self.node_roles(stop).ok().filter(|said| said.values().any(NodeRole::is_up));
-                said.map(|said| Answer::Roles(Roles::said_by(&said))).ok_or(refused)
+                said.map(|said| Answer::Roles(roles_said_by(&said))).ok_or(refused)
             }),
             Request::ClusterIdentity | Request::Settings => {
                 self.members.of(&self.observer)?.agent.ask(request, stop)

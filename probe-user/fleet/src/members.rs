@@ -15,8 +15,8 @@ use netsplit_model::{
     causes::in_a_line,
     cluster::{Inventory, Misplaced, Node, SshHost, Target},
     cut::{CutId, CutRehearsal},
-    events::{ClockOffset, EdgeProbe, EventSink, ProbeMet},
-    proof::PlannedProbe,
+    events::{ClockOffset, EventSink},
+    proof::{EdgeProbe, PlannedProbe, ProbeMet},
 };
 
 use super::{Remote, kubernetes::PodAgents, session::Order};

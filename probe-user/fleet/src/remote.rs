@@ -29,13 +29,12 @@ use super::{
 use absence::Absence;
 use cuts::HostCut;
 use fencing::Fence;
-use netsplit_model::agent::CutNodes;
-use netsplit_model::cluster::Server;
 use netsplit_model::{
-    agent::{Agent, Answer, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching},
+    agent::{
+        Agent, Answer, ClientsOrder, CutNodes, Refused, Request, Reservation, StopCheck, TO_THE_END, Watching,
+    },
     causes::in_a_line,
-    clients::ClientsOrder,
-    cluster::{Inventory, SshHost, Target},
+    cluster::{Inventory, Server, SshHost, Target},
     cut::CutId,
     events::{ClockOffset, EventSink, Watched},
     lock,

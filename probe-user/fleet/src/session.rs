@@ -26,7 +26,7 @@ use super::{
 };
 use carrier::Carriers;
 use link::Link;
-use netsplit_agent::backend::PRIVILEGE_FIX;
+use netsplit_host::PRIVILEGE_FIX;
 use netsplit_model::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
     clock::{BootInstant, wait_until},

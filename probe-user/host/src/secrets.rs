@@ -58,7 +58,7 @@ pub fn masking(sink: EventSink) -> EventSink {
     EventSink::to(move |event| {
         // The controller has sent this text, and knows the result by it.
         let command = event.after::<CommandResult>().map(|result| result.command.clone());
-        let mut event = OWN.now().in_event(event);
+        let mut event = event.masked(&OWN.now());
         if let (Observation::Command(change), Some(command)) = (&mut event.observation, command) {
             for result in change.before.iter_mut().chain([&mut change.after]) {
                 result.command.clone_from(&command);

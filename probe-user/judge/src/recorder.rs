@@ -160,7 +160,7 @@ impl Recorder {
     pub(crate) fn into_events(mut self) -> (Vec<Event>, Result<(), RecordError>) {
         let written = self.end();
         let events = std::mem::take(&mut *lock(&self.kept));
-        (events.into_iter().map(|event| self.secrets.in_event(event)).collect(), written)
+        (events.into_iter().map(|event| event.masked(&self.secrets)).collect(), written)
     }
 
     fn end(&mut self) -> Result<(), RecordError> {
@@ -190,7 +190,7 @@ struct EventsFile {
 
 impl EventsFile {
     fn write(&mut self, event: &Event) {
-        let event = self.secrets.in_event(event.clone());
+        let event = event.clone().masked(&self.secrets);
         self.attempt(|lines| {
             serde_json::to_writer(&mut *lines, &event)?;
             lines.write_all(b"\n")

@@ -1,7 +1,10 @@
 //! The guard of a cut.
 
 use crate::Error;
-use netsplit_cut::cut::{self, CutError, Guard};
+use netsplit_cut::{
+    backend::CutError,
+    cut::{self, Guard},
+};
 use netsplit_model::{
     cut::{CutId, CutRequest, CutStatus},
     events::Payload,

@@ -7,7 +7,7 @@ use netsplit_model::{causes::in_a_line, document::Rejected};
 /// What has failed and why, with the fix if netsplit knows one. `unwrap` and `?` in a test print it as text.
 ///
 /// ```
-/// let error = netsplit_kit::Policy::parse("[[rule]]\nnode = 'local'\naction = 'dorp'").unwrap_err().to_string();
+/// let error = crate::Policy::parse("[[rule]]\nnode = 'local'\naction = 'dorp'").unwrap_err().to_string();
 /// assert!(error.contains("line 3") && error.contains("drop"), "{error}");
 /// ```
 #[non_exhaustive]

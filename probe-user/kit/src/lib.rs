@@ -5,7 +5,7 @@
 //!
 //! ```no_run
 //! use std::{io::ErrorKind, net::{TcpListener, TcpStream}, time::Duration};
-//! use netsplit_kit::Policy;
+//! use crate::Policy;
 //!
 //! let server = TcpListener::bind("127.0.0.1:0")?;
 //! let address = server.local_addr()?;

@@ -17,7 +17,7 @@ use netsplit_judge::{
 /// let run = Run::open(directory)?;
 /// assert!(run.passed(), "{:?}", run.reason());
 /// assert!(matches!(run.outage(), Figure::Measured(seconds) if seconds < 35.0));
-/// # Ok::<(), netsplit_kit::Error>(())
+/// # Ok::<(), crate::Error>(())
 /// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]

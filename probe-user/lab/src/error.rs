@@ -3,7 +3,7 @@
 use std::{io, path::PathBuf, process::ExitStatus};
 
 use super::{LabName, Options, StartupStage};
-use netsplit_agent::{cut::CutError, host::NamespaceError};
+use netsplit_agent::{backend::CutError, host::NamespaceError};
 use netsplit_model::{cluster::InventoryError, document::list_of};
 
 #[derive(Debug, thiserror::Error)]

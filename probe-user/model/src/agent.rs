@@ -34,17 +34,20 @@ use derive_more::TryInto;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::explain::Decision;
-use crate::paths::{Attempt, MachineFacts, Tried};
-use crate::policy::{Found, Lookup};
+use crate::{
+    events::ClientReady,
+    explain::Decision,
+    paths::{Attempt, MachineFacts, Tried},
+    policy::{Found, Lookup},
+};
 use netsplit_core::{
-    clients::{ClientsOrder, ClusterIdentity},
+    clients::{ClientOrder, ClusterIdentity},
     clock::BootInstant,
     cluster::{Misplaced, Node, PodAddresses, Protected, Target},
     cut::{self, BackendChoice, Cut, CutId, CutStatus, PlannedHooks},
-    events::{EdgeProbe, HostSeen, NodeRole, ProbeMet},
+    events::{HostSeen, NodeRole},
     policy::{NodePlan, Plan, Roles},
-    proof::{self, PlannedEdge, RuleHits},
+    proof::{self, EdgeProbe, PlannedEdge, ProbeMet, RuleHits},
     secrets::SecretDigests,
     traffic::CutTraffic,
 };
@@ -376,6 +379,16 @@ pub struct Reservation {
     pub by: String,
     /// When the run began.
     pub since: Timestamp,
+}
+
+/// The clients that join `app` once it has made its table.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientsOrder {
+    pub clients: Vec<ClientOrder>,
+    /// The table that `app` has made, and its database.
+    pub app: ClientReady,
+    /// How many agents have run these clients before. Each agent numbers its rows in a range of its own.
+    pub restarts: u64,
 }
 
 #[cfg(test)]

@@ -12,8 +12,9 @@ use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 use crate::{Reporter, StopSignal, Subject, gaps::OwnTrouble};
 use netsplit_model::{
-    clients::{APP, Patience, Session},
+    clients::{APP, Session},
     clock::BootInstant,
+    document::Patience,
     events::{ClientRead, ClientTrouble, ClientWrite, NamedWrite, Rows, Source, Trouble},
 };
 

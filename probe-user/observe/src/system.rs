@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use crate::{InsideObservers, ObserveError, Watcher, application::Route};
-use netsplit_model::events::{Configured, NodeRole};
 use netsplit_model::{
-    agent::{CheckResult, Slots, Survey, Watching},
-    clients::{ClientsOrder, ClusterIdentity},
+    agent::{CheckResult, ClientsOrder, Slots, Survey, Watching},
+    clients::ClusterIdentity,
     cluster::Node,
+    events::{Configured, NodeRole},
     policy::Roles,
 };
 

@@ -20,8 +20,8 @@ use crate::{
 };
 use netsplit_host::{block_on, is_here, within};
 use netsplit_model::{
-    agent::{CheckResult, Slots, Survey, Watching},
-    clients::{ClientsOrder, ClusterIdentity},
+    agent::{CheckResult, ClientsOrder, Slots, Survey, Watching},
+    clients::ClusterIdentity,
     cluster::{Inventory, Node, Observer, Server, lab_setting},
     events::{Configured, NodeRole, Source, Trouble},
     policy::Roles,

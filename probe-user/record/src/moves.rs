@@ -44,7 +44,7 @@ pub fn outdated_cuts(ordered: &[&Event]) -> Vec<OutdatedCut> {
         } else if let Some(reverted) = event.after::<Reverted>() {
             in_force.retain(|(on, applied, _)| (*on, &applied.cut) != (node, &reverted.cut));
         }
-        if !now.take(event) {
+        if !event.note_pod_address(&mut now) {
             continue;
         }
         let Some((pod, address)) = now.present().find(|(pod, _)| *pod == node) else { continue };

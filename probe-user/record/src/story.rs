@@ -14,13 +14,13 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{PatroniSetup, Target, Timings},
     events::{
-        Acted, Applied, Change, Checkpoint, ClientWrite, ClusterMember, ClusterView, EdgeProbe, Environment,
-        Event, EventKind, Gap, GapCause, HitSummary, Inside, InsideState, LeaderKey, LogEntry, MemberKey,
-        MemberList, Observation, OfKind, PortState, ProbeMet, RestState, Reverted, RowsFound, ServerProcess,
+        Acted, Applied, Change, Checkpoint, ClientWrite, ClusterMember, ClusterView, Environment, Event,
+        EventKind, Gap, GapCause, HitSummary, Inside, InsideState, LeaderKey, LogEntry, MemberKey,
+        MemberList, Observation, OfKind, PortState, RestState, Reverted, RowsFound, ServerProcess,
         ServerState, Source, Standbys, StepMark, Streaming, Watched,
     },
     policy::{Action, PlannedRule},
-    proof::{PlannedEdge, PlannedProbe, ProbeKind, RuleId},
+    proof::{EdgeProbe, PlannedEdge, PlannedProbe, ProbeKind, ProbeMet, RuleId},
 };
 
 /// The id of every cut.

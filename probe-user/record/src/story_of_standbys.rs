@@ -2,8 +2,9 @@
 
 use crate::story::{Story, milliseconds};
 use netsplit_model::{
-    clients::{ClientPlan, Counts, Does, OnTimeout, Patience, READER, Session},
+    clients::{ClientPlan, Counts, Does, OnTimeout, READER, Session},
     cluster::Target,
+    document::Patience,
     events::{ClientRead, Rows, Source, WalPosition, WalReplay},
 };
 

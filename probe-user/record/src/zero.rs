@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use crate::marks::step_effects;
 use netsplit_model::{
     clock::BootInstant,
-    events::{EdgeProbe, Event, EventKind, HitSummary, Observation, Reverted, StepMark},
+    events::{Event, EventKind, HitSummary, Observation, Reverted, StepMark},
+    proof::EdgeProbe,
 };
 
 /// The moment that a run counts its seconds from.

@@ -34,6 +34,7 @@ use crate::{
 use netsplit_agent::backend::Capabilities;
 use netsplit_model::agent::CutNodes;
 use netsplit_model::agent::WhenBusy;
+use netsplit_model::events::Unenforced;
 use netsplit_model::{
     agent::{Agent, Refused, Request, TO_THE_END},
     clock::BootInstant,
@@ -177,7 +178,9 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     if let Some(during) = during {
         // The command's own packets can prove what no probe has proven.
         let leaked = flaws.iter().any(|flaw| matches!(flaw, Flaw::Leaked(_)));
-        let moved = || survey.lapses(&cut.id, address_lookup(planned.cluster.as_ref()));
+        let moved = || {
+            Unenforced::outdated_on(&cut.id, survey.outdated_nodes(address_lookup(planned.cluster.as_ref())))
+        };
         let code = during.run(&*agent, &cut, &written, leaked, &moved)?;
         drop(agent);
         // The command can have any exit code, and `ExitCode` has only netsplit's own.

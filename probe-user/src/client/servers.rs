@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use netsplit_agent::observe::probe::try_port;
-use netsplit_model::{at_once, document::in_a_row, events::ProbeMet, shell};
+use netsplit_model::{at_once, document::in_a_row, proof::ProbeMet, shell};
 
 /// How long an address may take to accept a connection, if its name has others.
 const PATIENCE: Duration = Duration::from_secs(2);

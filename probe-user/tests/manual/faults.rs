@@ -7,7 +7,8 @@ use netsplit_model::{
     cluster::Target,
     cut::Backend,
     policy::{
-        Action, Direction, Flows, Narrowing, PlannedRule, Policy, Roles, ShapeKind, Targets, parse, resolve,
+        Action, Direction, Flows, PlannedRule, Policy, Roles, ShapeKind, Targets, narrow::Narrowing, parse,
+        resolve,
     },
 };
 

@@ -5,8 +5,8 @@ use std::ops::Range;
 use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
-    cluster::Server,
-    events::{Event, FaultEnded, HostRuns, LastingFault, ServerProcess, StepEffect, StepMark, Watched},
+    cluster::{HostRuns, Server},
+    events::{Event, FaultEnded, LastingFault, ServerProcess, StepEffect, StepMark, Watched},
 };
 use netsplit_record::end_of_steps;
 use netsplit_scenario::{ActionStep, StepKind};

@@ -12,10 +12,8 @@ use super::{
 use crate::{Run, look_ups::FailedLookUp, phases::TO_NOTICE};
 use netsplit_model::{
     clock::BootInstant,
-    cluster::Server,
-    events::{
-        EtcdState, Event, FailedEndpoints, HostRuns, Inside, NodeRole, PoolerState, PortState, Watched,
-    },
+    cluster::{HostRuns, Server},
+    events::{EtcdState, Event, FailedEndpoints, Inside, NodeRole, PoolerState, PortState, Watched},
 };
 use netsplit_record::{ClientHistory, View};
 

@@ -9,9 +9,10 @@ use super::faults::{Fault, FaultKind};
 use crate::Run;
 use netsplit_model::{
     clock::BootInstant,
-    events::{Applied, CutLink, EdgeProbe, Event, HitSummary, NeededPath, PathUse, Reverted, Revision},
-    policy::{PlannedRule, Protocol},
-    traffic::{RuleTraffic, SentProbe, WrittenCut, WrittenEntry},
+    events::{Applied, CutLink, Event, HitSummary, NeededPath, PathUse, Reverted, Revision},
+    policy::{PlannedRule, Protocol, WrittenCut, WrittenEntry},
+    proof::EdgeProbe,
+    traffic::{RuleTraffic, SentProbe},
 };
 use netsplit_record::RESOLUTION;
 

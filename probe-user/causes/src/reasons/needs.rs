@@ -2,11 +2,7 @@
 
 use super::faults::{Fault, FaultKind, Part};
 use crate::{Run, closed::with_majority, phases::TO_NOTICE};
-use netsplit_model::{
-    clock::BootInstant,
-    events::{HostRuns, PathUse},
-    system::SystemKind,
-};
+use netsplit_model::{clock::BootInstant, cluster::HostRuns, events::PathUse, system::SystemKind};
 use netsplit_record::ClientHistory;
 
 #[derive(Clone, Debug)]

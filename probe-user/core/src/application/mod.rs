@@ -64,7 +64,7 @@ impl Application {
             connect: None,
             does: Does::Write,
             session: Session::Kept,
-            timeout: crate::clients::Patience(Some(self.timeout)),
+            timeout: netsplit_text::document::Patience(Some(self.timeout)),
             on_timeout: OnTimeout::Close,
         }
     }

@@ -9,11 +9,9 @@ mod tests;
 
 pub use declared::{DeclaredClient, Does, OnTimeout, Session};
 pub use identity::ClusterIdentity;
-pub use netsplit_text::document::Patience;
 pub use plan::ANY_SITE;
 pub use plan::{
-    APP, BESIDE, ClientOrder, ClientPlan, ClientsOrder, Counts, NEW_CONNECTIONS, PATIENT, READER, Route,
-    client_in_words,
+    APP, BESIDE, ClientOrder, ClientPlan, Counts, NEW_CONNECTIONS, PATIENT, READER, Route, client_in_words,
 };
 
 /// The query for all that a new table in the schema `netsplit`, or its rows, would reach. Each row of its answer names one such thing.

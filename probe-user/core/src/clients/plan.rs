@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DeclaredClient, Does, OnTimeout, Patience, Session};
+use super::{DeclaredClient, Does, OnTimeout, Session};
 use crate::{
     cluster::{Inventory, Node, Target, without_password},
-    events::ClientReady,
     policy::Roles,
     system::{RunNumber, System, Word},
 };
+use netsplit_text::document::Patience;
 
 /// The client that keeps one session on the applications' route.
 pub const APP: &str = "app";
@@ -108,16 +108,6 @@ pub enum Route {
 pub struct ClientOrder {
     pub plan: ClientPlan,
     pub route: Route,
-}
-
-/// The clients that join `app` once it has made its table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClientsOrder {
-    pub clients: Vec<ClientOrder>,
-    /// The table that `app` has made, and its database.
-    pub app: ClientReady,
-    /// How many agents have run these clients before. Each agent numbers its rows in a range of its own.
-    pub restarts: u64,
 }
 
 impl Inventory {

@@ -8,7 +8,6 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{Inventory, Node};
-use crate::events::{Event, PodState};
 
 /// The first of the addresses that stand in for those of pods without one. It begins the multicast block for documentation (RFC 5771). The
 /// kernel refuses a TCP connection to it as unreachable, and sends no packet.
@@ -35,17 +34,6 @@ impl PodAddresses {
             None => {}
         }
         self.0.insert(machine.to_owned(), address);
-    }
-
-    /// Notes what an event says of a pod. Returns whether it is about one.
-    pub fn take(&mut self, event: &Event) -> bool {
-        let Some((machine, pod)) = event.node.as_ref().zip(event.after::<Option<PodState>>()) else {
-            return false;
-        };
-        let (address, is_terminating) =
-            pod.as_ref().map_or((None, false), |pod| (pod.address, pod.terminating));
-        self.set(machine, address, is_terminating);
-        true
     }
 
     /// Returns the pods that have an address.

@@ -23,6 +23,7 @@ pub use endpoints::{
 };
 pub use haproxy::{BackendServer, HaproxyBackend, ServerTrait};
 pub use haproxy::{HaproxyChecks, HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
+pub use hosts::{Host, HostRuns};
 pub use inventory::{Healed, Inventory, InventoryError, healing_patience};
 pub use kubernetes::{Kubernetes, Pod};
 pub use machine::SSH_PORT;

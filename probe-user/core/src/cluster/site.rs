@@ -10,12 +10,14 @@ use super::{
     StandbySection, Target, Timings, without_password,
 };
 use crate::{
-    clients::{DeclaredClient, Does, OnTimeout, Patience, Session},
+    clients::{DeclaredClient, Does, OnTimeout, Session},
     secrets::{KNOWN, Secrets},
     system::Word,
 };
-use netsplit_text::document::{self, Problems, Rejected, did_you_mean};
-use netsplit_text::private::Owner;
+use netsplit_text::{
+    document::{self, Patience, Problems, Rejected, did_you_mean},
+    private::Owner,
+};
 
 /// The sites of a cluster, by their names.
 pub type Sites = BTreeMap<Word, Site>;

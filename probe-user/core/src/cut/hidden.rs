@@ -16,7 +16,8 @@ use ipnet::IpNet;
 use super::{Backend, CutId, CutStatus, HookStatus, Lapse, RuleStatus};
 use crate::{
     policy::{
-        Direction, Narrowing, Obstacle, PlannedRule, SparedInterfaces, addresses_without, stopping_cuts,
+        Direction, Obstacle, PlannedRule, SparedInterfaces, addresses_without, narrow::Narrowing,
+        stopping_cuts,
     },
     proof::EdgeVerdict,
 };

@@ -1,7 +1,6 @@
 //! Cuts: their names, the requests for them, and their status.
 
 mod backend;
-mod doubt;
 mod hidden;
 mod id;
 mod lapse;
@@ -9,7 +8,6 @@ mod request;
 mod status;
 
 pub use backend::{Backend, HookKind, UnsupportedRule};
-pub use doubt::{CutDoubt, DoubtKind};
 pub use hidden::{CutPlace, hidden_in_words, hiding_all, mark_hidden, overriding_cuts};
 pub use id::CutId;
 pub use lapse::Lapse;

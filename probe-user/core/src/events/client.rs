@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{NOT_READ_BACK, Payload, WalPosition, kind::as_recorded};
 use crate::clients::{ClientPlan, ClusterIdentity, Session};
+use crate::system::RunNumber;
 
 /// One write of netsplit's client, from its beginning to its end.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -305,5 +306,13 @@ impl<'n> FromIterator<(&'n str, [u64; 2])> for Rows {
             }
         }
         rows
+    }
+}
+
+impl Rows {
+    /// Returns the rows of one run among these ids. `clients` are the names of the run's clients, in order.
+    pub fn of_run(run: RunNumber, clients: &[String], ids: &[u64]) -> Self {
+        let parts = ids.iter().filter_map(|id| run.parts(*id));
+        parts.filter_map(|(client, row)| Some((clients.get(client)?.as_str(), [row, row]))).collect()
     }
 }

@@ -1,6 +1,9 @@
 //! What a cut did: where it came into force, what it hit, what its probes met, and how it ended.
 
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,9 +12,9 @@ use super::{Event, Payload, Source, Trouble, kind::as_recorded};
 use crate::{
     clock::BootInstant,
     consequence::Consequence,
-    cut::{CutDoubt, CutId, CutStatus, Lapse, RuleStatus},
-    policy::{Action, PlannedRule, part_of, rule_in_words},
-    proof::{Edge, EdgeProbe, EdgeVerdict, PlannedEdge},
+    cut::{CutId, CutStatus, Lapse, RuleStatus},
+    policy::{Action, PlannedRule, WrittenCut, part_of, rule_in_words},
+    proof::{CutDoubt, Edge, EdgeProbe, EdgeVerdict, PlannedEdge},
 };
 use netsplit_text::document::counted;
 
@@ -112,6 +115,11 @@ pub struct Unenforced {
 }
 
 impl Unenforced {
+    /// Returns a lapse for each of these nodes, whose rules miss a new address of a peer.
+    pub fn outdated_on(cut: &CutId, nodes: BTreeSet<String>) -> BTreeMap<String, Self> {
+        nodes.into_iter().map(|node| (node, Self::new(cut, "", Lapse::Outdated))).collect()
+    }
+
     /// Says that it is unknown where a cut was in force.
     pub fn unread(cut: String, why: String) -> Self {
         Self { cut, interface: String::new(), open: true, lapse: None, unread: Some(why) }
@@ -277,6 +285,13 @@ pub fn closed_in_words(sockets: u64) -> String {
         0 => "no open socket to close".to_owned(),
         1 => "1 socket closed".to_owned(),
         many => format!("{many} sockets closed"),
+    }
+}
+
+impl Payload for WrittenCut {
+    fn in_words(&self) -> String {
+        let entries: usize = self.rules.iter().map(|rule| rule.entries.len()).sum();
+        format!("cut {} names {entries} ports and peers", self.cut)
     }
 }
 

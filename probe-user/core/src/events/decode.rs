@@ -6,8 +6,9 @@
 
 use super::{
     Change, ClientWrite, CutLink, EtcdState, Event, FailedEndpoints, LeaderUnseen, LogUnread, NOT_READ_BACK,
-    Observation, OfKind, RowsUnread, StepEffect, StepMark, Trouble, UNREAD_LOG, UNSEEN_LEADER,
+    Observation, OfKind, RowsUnread, StepEffect, StepMark, Trouble,
 };
+use crate::secrets::{UNREAD_LOG, UNSEEN_LEADER};
 
 impl StepMark {
     /// Returns what a step of the scenario did, from words such as `kill etcd on pg1 with SIGTERM`.

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Payload;
+use crate::system::{SystemKind, Word};
 use crate::{
     accept::Accept,
     cluster::{LabFacts, PatroniSetup, Timings},
@@ -136,9 +137,6 @@ pub struct ClockOffset {
     pub error_us: u64,
 }
 
-/// Why netsplit does not see a node from the start of its container until a new agent runs there.
-pub const CONTAINER_STARTS: &str = "its container had started, and netsplit's agent not yet";
-
 /// The policy, or the other scenario, from which netsplit made the run's scenario.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct MadeFrom {
@@ -147,3 +145,14 @@ pub struct MadeFrom {
 }
 
 impl Payload for MadeFrom {}
+
+impl Environment {
+    pub fn kind(&self) -> SystemKind {
+        self.system.as_ref().map_or(SystemKind::Patroni, |system| system.kind)
+    }
+
+    /// Returns the names of the groups.
+    pub fn groups(&self) -> &[Word] {
+        self.system.as_ref().map_or(&[], |system| &system.groups)
+    }
+}

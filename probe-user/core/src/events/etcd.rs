@@ -4,10 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{LaneState, Payload, State, kind::NOTHING};
-
-/// The words of [`LeaderUnseen`] if nothing answers. Older records have them as a [`Trouble`](super::Trouble).
-pub const UNSEEN_LEADER: &str =
-    "neither the configuration store nor any Patroni answers netsplit, so it is unknown who leads";
+use crate::secrets::UNSEEN_LEADER;
 
 /// The beginning of a time in which netsplit does not see the leader key. It ends with the next event about that key, or when etcd answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

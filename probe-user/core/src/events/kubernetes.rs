@@ -5,7 +5,9 @@ use std::{collections::BTreeSet, net::IpAddr};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Event;
 use super::{LaneState, Payload, State};
+use crate::cluster::PodAddresses;
 
 /// A node's pod, as the API server describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -111,5 +113,18 @@ pub struct KubernetesUnseen {
 impl Payload for KubernetesUnseen {
     fn in_words(&self) -> String {
         format!("{} is unknown: {}", self.service.as_deref().unwrap_or("the pod"), self.why)
+    }
+}
+
+impl Event {
+    /// Notes what the event says of a pod's address. Returns whether it is about a pod.
+    pub fn note_pod_address(&self, addresses: &mut PodAddresses) -> bool {
+        let Some((machine, pod)) = self.node.as_ref().zip(self.after::<Option<PodState>>()) else {
+            return false;
+        };
+        let (address, is_terminating) =
+            pod.as_ref().map_or((None, false), |pod| (pod.address, pod.terminating));
+        addresses.set(machine, address, is_terminating);
+        true
     }
 }

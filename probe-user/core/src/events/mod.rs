@@ -23,6 +23,7 @@ mod group;
 mod haproxy;
 mod kind;
 mod kubernetes;
+mod masked;
 mod pair;
 mod patroni;
 mod pgbouncer;
@@ -34,7 +35,7 @@ mod state;
 mod step;
 mod system;
 
-pub use crate::proof::{EdgeProbe, ProbeMet};
+use crate::proof::EdgeProbe;
 pub use address::HeldAddresses;
 pub use application::{
     AppCommand, AppEnded, AppExit, AppLateAnswer, AppLine, AppPeer, AppPlan, AppProbe, AppRounds, AppSocket,
@@ -46,8 +47,8 @@ pub use client::{
     RowsUnread, TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, DoubtedCut, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
-pub use environment::{CONTAINER_STARTS, ClockOffset, Environment, HostSeen, LostAgent};
-pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey, UNSEEN_LEADER};
+pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
+pub use etcd::{EtcdState, LeaderKey, LeaderLease, LeaderUnseen, MemberKey};
 pub use etcd::{EtcdTerm, EtcdTimeout, FailedEndpoints, StoreMember};
 pub use event::{Event, EventSink};
 pub use fault::{EndedBy, FaultEnded, LastingFault};
@@ -59,9 +60,9 @@ pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
 pub use patroni::PatroniRound;
 pub use patroni::SynchronousStandbys;
-pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState, UNREAD_LOG};
+pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState};
 pub use pgbouncer::PoolerState;
-pub use places::{CutLink, CutLinks, Host, HostRuns, Hosts, NeededPath, PathUse};
+pub use places::{CutLink, CutLinks, Hosts, NeededPath, PathUse};
 pub use postgres::LogicalSlots;
 pub use postgres::{
     Inside, InsideState, OpenSession, PeerPort, PortState, ServerProcess, SmartShutdown, Standbys, Streaming,
@@ -71,7 +72,7 @@ pub use server::{Configured, LEFT_OUT, LogsLeftOut, ServerLine};
 pub use shutdown::{ShutdownWait, Stopping};
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
-pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo};
+pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo, roles_said_by};
 pub use {
     client::{ClientTrouble, LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,
@@ -81,10 +82,7 @@ pub use {
     step::{Revision, StepEffect, StepEffects},
 };
 
-use crate::{
-    clients::ClientPlan,
-    traffic::{RuleTraffic, WrittenCut},
-};
+use crate::{clients::ClientPlan, policy::WrittenCut, traffic::RuleTraffic};
 use kind::{NOTHING, as_recorded, kinds};
 
 // The order here is the order of the lanes in the picture of a run.

@@ -12,6 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{LaneState, Payload, PortState, State};
+use crate::secrets::UNREAD_LOG;
 
 /// What Patroni's key `sync` says.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -157,9 +158,6 @@ impl Payload for MemberList {
         self.0.in_words()
     }
 }
-
-/// The first words of [`LogUnread`]. Older records have them as a [`Trouble`](super::Trouble).
-pub const UNREAD_LOG: &str = "Patroni's log cannot be read: ";
 
 /// The beginning of a time in which a log is not read. An empty [`LogEntry`] ends it, and says that no entry was lost.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

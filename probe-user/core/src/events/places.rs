@@ -4,44 +4,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Payload;
-use crate::{cluster::Target, policy::Action, system::Word};
+use crate::cluster::Host;
+use crate::policy::Action;
 
 /// The hosts of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct Hosts {
     /// The nodes, the other machines of the cluster, and the hosts on which only clients run.
     pub hosts: Vec<Host>,
-}
-
-/// A host of a run.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-pub struct Host {
-    /// Its name in the inventory or in the lab, or else its target.
-    pub name: String,
-    /// How netsplit reaches it.
-    pub target: Target,
-    /// What runs on it.
-    pub runs: HostRuns,
-    /// Whether it is a node that also has a member of etcd.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub with_etcd: bool,
-    /// Its site. Missing if it is in none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub site: Option<Word>,
-}
-
-/// What runs on a host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum HostRuns {
-    /// A node of the cluster.
-    Node,
-    /// A member of the configuration store, and no node.
-    Etcd,
-    /// Only `HAProxy`.
-    Haproxy,
-    /// Only clients.
-    Clients,
 }
 
 impl Payload for Hosts {

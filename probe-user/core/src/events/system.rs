@@ -81,20 +81,6 @@ impl Payload for NodeRole {
     }
 }
 
-impl Roles {
-    /// Returns the roles that follow from what each node says at one moment. If several nodes say that they lead, no node is the leader.
-    /// Among peers, it is the first by name.
-    pub fn said_by(nodes: &BTreeMap<String, NodeRole>) -> Self {
-        let with = |role: NodeRole| nodes.iter().filter(move |(_, own)| **own == role).map(|(name, _)| name);
-        let leader = match with(NodeRole::Leader).collect::<Vec<_>>()[..] {
-            [] => with(NodeRole::Peer).next(),
-            [only] => Some(only),
-            _ => None,
-        };
-        Self { without_data: with(NodeRole::WithoutData).cloned().collect(), ..Self::led_by(leader) }
-    }
-}
-
 /// The client `app` writes to this node from now on. Among peers, that is the leader.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -168,4 +154,16 @@ impl Payload for CommandResult {
         };
         format!("`{name}`: {}", self.outcome())
     }
+}
+
+/// Returns the roles that follow from what each node says at one moment. If several nodes say that they lead, no node is the leader.
+/// Among peers, it is the first by name.
+pub fn roles_said_by(nodes: &BTreeMap<String, NodeRole>) -> Roles {
+    let with = |role: NodeRole| nodes.iter().filter(move |(_, own)| **own == role).map(|(name, _)| name);
+    let leader = match with(NodeRole::Leader).collect::<Vec<_>>()[..] {
+        [] => with(NodeRole::Peer).next(),
+        [only] => Some(only),
+        _ => None,
+    };
+    Roles { without_data: with(NodeRole::WithoutData).cloned().collect(), ..Roles::led_by(leader) }
 }

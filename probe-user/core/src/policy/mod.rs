@@ -15,6 +15,7 @@ mod terms;
 pub(crate) mod tests;
 mod topology;
 mod words;
+mod written;
 
 pub use except::addresses_without;
 pub use except::{Exception, Exceptions, SparedInterfaces};
@@ -22,10 +23,7 @@ pub(crate) use except::{Obstacle, stopping_cuts};
 pub use iptables::iptables_as_toml;
 pub(crate) use model::LOOPBACK;
 pub use model::{Action, Direction, Flows, Peer, Policy, Port, PortRange, Protocol};
-pub use netsplit_gray::{
-    Delay, Throttle,
-    narrow::{self, Narrowing},
-};
+pub use netsplit_gray::{Delay, Throttle, narrow};
 #[cfg(feature = "clap")]
 pub use parse::RuleOptions;
 pub use parse::{parse, part, read_parts, reject_part, schema};
@@ -37,3 +35,5 @@ pub use role::{Namer, Role, Roles};
 pub use show::{PrintedPlan, rule_in_words};
 pub use terms::{PlannedRule, Rule, Terms};
 pub use topology::{Member, Shape, ShapeKind, Topology};
+pub(crate) use written::{CLIENT_PORTS, names_ports};
+pub use written::{EntryKey, WrittenCut, WrittenEntry, WrittenRule};

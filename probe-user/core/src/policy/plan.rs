@@ -3,10 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Action, Direction, Exceptions, Flows, Narrowing, PlannedRule, PortRange, Protocol, SparedInterfaces,
-};
-use crate::cluster::Target;
+use super::{Action, Direction, Exceptions, Flows, PlannedRule, PortRange, Protocol, SparedInterfaces};
+use crate::{cluster::Target, policy::narrow::Narrowing};
 
 /// The exact rules of each node, with addresses instead of names and roles.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -204,10 +204,10 @@ fn joined(entries: &[impl Display]) -> String {
 #[cfg(test)]
 mod tests {
     use super::{
-        super::{Action, Delay, Narrowing, NodePlan, PortRange, narrow::Probability},
+        super::{Action, Delay, NodePlan, PortRange, narrow::Probability},
         *,
     };
-    use crate::cluster::Target;
+    use crate::{cluster::Target, policy::narrow::Narrowing};
 
     fn narrow() -> PlannedRule {
         PlannedRule {

@@ -8,10 +8,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Action, Delay, Direction, Exceptions, Flows, Narrowing, Peer, Port, PortRange, Protocol, RejectWith,
-    Role, SparedInterfaces,
+    Action, Delay, Direction, Exceptions, Flows, Peer, Port, PortRange, Protocol, RejectWith, Role,
+    SparedInterfaces,
     parse::{ReadValue, Term, set_defaults},
 };
+use crate::policy::narrow::Narrowing;
 use netsplit_text::{
     document::{Reported, Table},
     schema::Key,

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{ProbeMet, RuleId};
-use crate::{cluster::Target, cut::CutDoubt, policy::Action};
+use crate::{cluster::Target, policy::Action, proof::CutDoubt};
 
 /// An edge before netsplit probes it. An edge is a node and a peer between which a rule cuts the traffic.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -10,6 +10,7 @@
 //! | NO-TRAFFIC | neither a probe nor a counter proves anything, or packets may have a way around the cut |
 //! | LEAKED | a probe got through, or met another fault, or did not hit the rule that it had to hit |
 
+mod doubt;
 mod edge;
 mod judge;
 mod outside;
@@ -18,6 +19,7 @@ mod plan;
 mod power;
 mod probe;
 
+pub use doubt::{CutDoubt, DoubtKind};
 pub use edge::{Edge, EdgeVerdict, PlannedEdge, PlannedProbe, ProbeKind, RuleHits};
 pub use judge::{edges, edges_enforced};
 pub use plan::{EVERYONE, edges_to_prove, planned_edges};

@@ -9,11 +9,9 @@ use super::{
     outside::{OutsidePeer, outside_peers},
     path::{ExpectedResult, Path, ProbeEnd, Rules},
 };
-use crate::cluster::Server;
 use crate::{
-    cluster::{Inventory, Node},
-    policy::{NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
-    traffic::CLIENT_PORTS,
+    cluster::{Inventory, Node, Server},
+    policy::{CLIENT_PORTS, NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
 };
 
 /// The port to probe for a rule without ports, if no inventory gives a better one.

@@ -11,7 +11,7 @@
 use probe_ebpf::decode::tcp_flag::{ACK, FIN, SYN};
 
 use super::{ProbeKind, ProbeMet};
-use crate::policy::{Action, Flows, Narrowing, PlannedRule, Protocol};
+use crate::policy::{Action, Flows, PlannedRule, Protocol, narrow::Narrowing};
 
 /// How often a probe is repeated if the rule does not hit every packet.
 const TRIES: u32 = 8;

@@ -6,7 +6,6 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::Secrets;
-use crate::events::{Event, EventKind, Observation};
 
 /// The keys of names and of fixed words. Their values are never masked.
 const NAMES: &str = "address application by client cluster cut database directory from holder id kind lab machine name new_leader node \
@@ -22,25 +21,6 @@ const SEARCHED: &str = "body output text";
 const COVERED: &str = "masked text has: ";
 
 impl Secrets {
-    /// Returns the event without secrets. The judge finds the same in it.
-    pub fn in_event(&self, mut event: Event) -> Event {
-        // Unlike the `text` of a log, this one has no words by which a run is judged.
-        if let Observation::AppLine(change) = &mut event.observation {
-            for line in change.before.iter_mut().chain([&mut change.after]) {
-                line.text = self.in_message(&line.text).into_owned();
-            }
-        }
-        let kind = event.kind();
-        // These have only numbers and fixed words, under the keys of messages.
-        if matches!(kind, EventKind::Lsn | EventKind::Replay | EventKind::Reverted) {
-            return event;
-        }
-        match self.changed(&event, |masked| masked.kind() == kind) {
-            Some(masked) => Event { observation: masked.observation, ..event },
-            None => event,
-        }
-    }
-
     /// Returns any data without secrets in its texts.
     pub fn in_data<T: Serialize + DeserializeOwned>(&self, data: T) -> T {
         self.changed(&data, |_| true).unwrap_or(data)
@@ -63,8 +43,13 @@ impl Secrets {
         lines.concat()
     }
 
-    /// Masks each text that can be changed. A text that stands for a variant of a type cannot.
-    fn changed<T: Serialize + DeserializeOwned>(&self, data: &T, is_same: impl Fn(&T) -> bool) -> Option<T> {
+    /// Masks each text that can be changed. A text that stands for a variant of a type cannot, and `is_same` can refuse others. Returns
+    /// `None` if the data has no secret.
+    pub fn changed<T: Serialize + DeserializeOwned>(
+        &self,
+        data: &T,
+        is_same: impl Fn(&T) -> bool,
+    ) -> Option<T> {
         if self.is_empty() {
             return None;
         }

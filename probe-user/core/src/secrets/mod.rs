@@ -8,6 +8,7 @@ mod data;
 mod digests;
 mod encoded;
 mod find;
+mod own_words;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -23,7 +24,8 @@ use crate::lock;
 pub use command::{outline, outline_of_arguments};
 pub use digests::SecretDigests;
 use find::names_a_secret;
-pub use netsplit_text::document::MASK;
+use netsplit_text::document::MASK;
+pub use own_words::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER};
 
 /// The secrets of each inventory and each system that this process has read from a file, and of the scenarios that it has run.
 pub static KNOWN: KnownSecrets = KnownSecrets::new();

@@ -1,25 +1,11 @@
 use super::*;
-use crate::{
-    cluster::Inventory,
-    events::{
-        CONTAINER_STARTS, ClientWrite, CommandResult, Event, InsideState, LogEntry, NodeRole, OfKind,
-        PortState, Source, Trouble, WalPosition, WriteOutcome,
-    },
-};
+use crate::cluster::Inventory;
 use netsplit_text::visible::in_short;
 
 fn knowing(secret: &str) -> Secrets {
     let mut secrets = Secrets::default();
     secrets.add(secret);
     secrets
-}
-
-fn masked<T: OfKind>(secrets: &Secrets, payload: T) -> T {
-    let event = Event::now(Some("pg1"), Source::System, Some(payload.clone()), payload);
-    let event = secrets.in_event(event);
-    let change = T::change(&event.observation).expect("the same kind");
-    assert_eq!((change.before.as_ref(), event.node.as_deref()), (Some(&change.after), Some("pg1")));
-    change.after.clone()
 }
 
 #[test]
@@ -125,59 +111,6 @@ fn an_inventory_gives_its_secrets_and_keeps_its_names() {
     let system = kept.system.as_ref().expect("a system");
     assert_eq!((system.role.as_deref(), &*system.env["URL"]), (Some("cli -a *** role"), "(not kept)"));
     assert_eq!(kept.names(), ["db-node-1"]);
-}
-
-#[test]
-fn all_free_text_of_an_event_is_masked() {
-    let secrets = knowing("swordfish");
-    let (said, shown) = (|| "denied: swordfish".to_owned(), || "denied: ***".to_owned());
-    assert_eq!(masked(&secrets, Trouble(said())), Trouble(shown()));
-    assert_eq!(masked(&secrets, NodeRole::Down(said())), NodeRole::Down(shown()));
-    assert_eq!(masked(&secrets, PortState::Answers(said())), PortState::Answers(shown()));
-    assert_eq!(masked(&secrets, InsideState::Refuses(said())), InsideState::Refuses(shown()));
-    let write =
-        |error| ClientWrite { id: 1, outcome: WriteOutcome::Failed, took_ms: 1, pooled: false, error };
-    assert_eq!(masked(&secrets, write(Some(said()))), write(Some(shown())));
-    let entry = |text: &str| LogEntry::foreign(text);
-    assert_eq!(masked(&knowing("hunter2"), entry("conninfo hunter2")), entry("conninfo ***"));
-}
-
-#[test]
-fn a_secret_changes_no_word_by_which_a_run_is_judged() {
-    let write = ClientWrite {
-        id: 3_000_148,
-        outcome: WriteOutcome::Acknowledged,
-        took_ms: 1,
-        pooled: false,
-        error: None,
-    };
-    let entry = LogEntry::foreign("promoted self to leader, postgres has timeline=1");
-    let unseen = InsideState::Unseen { unseen: CONTAINER_STARTS.to_owned() };
-    for secret in
-        ["acknowledged", "times-out", "promoted", "postgres", "pg1", "1", "3000148", "container", "system"]
-    {
-        let secrets = knowing(secret);
-        assert_eq!(masked(&secrets, write.clone()), write);
-        assert_eq!(masked(&secrets, entry.clone()), entry);
-        assert_eq!(masked(&secrets, unseen.clone()), unseen);
-        assert_eq!(masked(&secrets, PortState::TimesOut), PortState::TimesOut);
-        assert_eq!(masked(&secrets, WalPosition("0/3000148".to_owned())).0, "0/3000148");
-    }
-}
-
-#[test]
-fn a_scenario_still_finds_the_words_that_it_looks_for() {
-    let mut secrets = knowing("scram-sha-256");
-    secrets
-        .add_scenario("[[expect]]\nprints = 'scram'\n[[expect]]\nprints = 256\n[[expect]]\nprints = 'md5'");
-    let result = |output: &str| CommandResult {
-        command: "show".to_owned(),
-        exit: Some(0),
-        output: output.to_owned(),
-        said: String::new(),
-    };
-    let shown = result("*** (masked text has: 256) (masked text has: scram)");
-    assert_eq!(masked(&secrets, result("scram-sha-256")), shown);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::{borrow::Cow, net::IpAddr, ops::Range};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{MASK, SecretDigests, Secrets, command::labels_a_secret, encoded, names_a_secret};
-use crate::events::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER};
+use crate::secrets::{CONTAINER_STARTS, UNREAD_LOG, UNSEEN_LEADER};
 use netsplit_text::visible::visible;
 
 /// Words that messages have anyway. To mask one would tell the reader which word the password is.

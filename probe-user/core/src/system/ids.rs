@@ -5,8 +5,6 @@
 
 use std::{fmt, num::ParseIntError, str::FromStr};
 
-use crate::events::Rows;
-
 const ROWS: u64 = 100_000_000;
 const CLIENTS: u64 = 100;
 
@@ -45,12 +43,6 @@ impl RunNumber {
     pub fn parts(self, id: u64) -> Option<(usize, u64)> {
         let client = usize::try_from(id / ROWS % CLIENTS).ok()?;
         (id / ROWS / CLIENTS == u64::from(self.0)).then_some((client, id % ROWS))
-    }
-
-    /// Returns the rows of this run among these ids. `clients` are the names of the run's clients, in order.
-    pub fn rows(self, clients: &[String], ids: &[u64]) -> Rows {
-        let parts = ids.iter().filter_map(|id| self.parts(*id));
-        parts.filter_map(|(client, row)| Some((clients.get(client)?.as_str(), [row, row]))).collect()
     }
 }
 

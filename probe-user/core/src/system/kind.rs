@@ -9,7 +9,6 @@ use super::{System, SystemFacts};
 use crate::{
     clients::{ClientOrder, Does},
     cluster::{Inventory, Server},
-    events::Environment,
     libpq::{self, Mistake},
     policy::Roles,
 };
@@ -215,12 +214,6 @@ impl From<DeclaredKind> for SystemKind {
 impl System {
     pub fn profile(&self) -> &'static Profile {
         SystemKind::from(self.kind).profile()
-    }
-}
-
-impl Environment {
-    pub fn kind(&self) -> SystemKind {
-        self.system.as_ref().map_or(SystemKind::Patroni, |system| system.kind)
     }
 }
 

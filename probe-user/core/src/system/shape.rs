@@ -1,10 +1,7 @@
 //! The shape of a cluster: its groups, and its nodes without data.
 
 use super::Word;
-use crate::{
-    cluster::{Inventory, Node},
-    events::Environment,
-};
+use crate::cluster::{Inventory, Node};
 
 impl Inventory {
     /// Returns the names of the groups. There are none in a system with one leader.
@@ -30,12 +27,5 @@ impl Inventory {
     /// Returns the other nodes.
     pub fn nodes_with_data(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(|node| !self.witnesses().contains(&node.name))
-    }
-}
-
-impl Environment {
-    /// Returns the names of the groups.
-    pub fn groups(&self) -> &[Word] {
-        self.system.as_ref().map_or(&[], |system| &system.groups)
     }
 }

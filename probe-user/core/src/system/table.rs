@@ -13,10 +13,10 @@ use serde::{Deserialize, Serialize};
 use super::{DeclaredKind, ServerSpec, SystemKind, Word};
 use crate::{
     accept::Accept,
-    clients::{DeclaredClient, Patience},
+    clients::DeclaredClient,
     cluster::{Inventory, Sites},
 };
-use netsplit_text::document::{Scalar, time_span};
+use netsplit_text::document::{Patience, Scalar, time_span};
 
 /// A cluster that Patroni does not manage. Each command is a script for `sh`, and gets its values in environment variables.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -107,8 +107,9 @@ fn ids_name_their_run_and_client_in_any_decoration() {
         ("899999".parse().expect("a run"), "123456".parse().expect("a run"));
     assert!(run.id(99, 99_999_999) < 1 << 53);
     let output = format!("ids/{0} {0}\r\n\n 2) \"{1}\",\n{2}\n", run.id(1, 7), run.id(1, 8), other.id(0, 1));
-    let rows = run.rows(&["app".to_owned(), "b".to_owned()], &ids_in(&output).expect("ids"));
-    assert_eq!(rows.ranges().collect::<Vec<_>>(), [("b", [7, 8])]);
+    let parts: Vec<_> = ids_in(&output).expect("ids").iter().map(|id| run.parts(*id)).collect();
+    assert_eq!(parts.iter().flatten().collect::<std::collections::BTreeSet<_>>(), [&(1, 7), &(1, 8)].into());
+    assert_eq!(parts.last(), Some(&None), "the id of another run");
     assert_eq!(ids_in("1\nERR no leader\n"), Err("ERR no leader"));
 }
 

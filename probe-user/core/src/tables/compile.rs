@@ -13,7 +13,7 @@ use probe_ebpf::abi::{
 
 use crate::{
     clock::BootInstant,
-    policy::{Action, Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol},
+    policy::{Action, Direction, Flows, PlannedRule, PortRange, Protocol, narrow::Narrowing},
 };
 
 /// A rule in its place among all rules of a namespace.

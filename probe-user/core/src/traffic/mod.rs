@@ -1,15 +1,12 @@
 //! Whom the rules of a cut have hit, and which of their ports and peers met no real traffic.
 //!
 //! The kernel counts the hits of each rule by peer and port ([`RuleTraffic`]). A policy says which ports and peers its author has written
-//! ([`WrittenRule`]). [`EntryUse`] is the comparison of the two.
+//! ([`WrittenRule`](crate::policy::WrittenRule)). [`EntryUse`] is the comparison of the two.
 
 mod hits;
 #[cfg(test)]
 mod tests;
 mod usage;
-mod written;
 
 pub use hits::{CutTraffic, PeerHits, RuleTraffic, SentProbe};
-pub use usage::{CutUsage, EntryUse};
-pub(crate) use written::{CLIENT_PORTS, names_ports};
-pub use written::{EntryKey, WrittenCut, WrittenEntry, WrittenRule};
+pub use usage::{CutUsage, EntryUse, mark_other_roles};

@@ -4,7 +4,8 @@ use std::net::IpAddr;
 
 use probe_ebpf::traffic::TrafficKey;
 
-use super::{CutUsage, EntryUse, RuleTraffic, SentProbe, WrittenRule};
+use super::{CutUsage, EntryUse, RuleTraffic, SentProbe, mark_other_roles};
+use crate::policy::WrittenRule;
 use crate::{
     clock::BootInstant,
     cluster::{EtcdEndpoints, Inventory, Node, Target, Timings},
@@ -160,7 +161,7 @@ fn a_port_of_another_role_needs_no_traffic() {
         ("node = 'pg2'\npeer_ports = [5432, 2379]", "pg2", (CLIENT, 2379), Some("5432")),
     ] {
         let mut cut = Cut::rule(keys).hit(node, 0, 9, ports, 9);
-        cut.written[0].mark_other_roles(&paths, Some("pg1"));
+        mark_other_roles(&mut cut.written[0], &paths, Some("pg1"));
         assert_eq!(cut.unused(), Vec::from_iter(unused), "{keys}");
     }
 }

@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use super::{EntryKey, PeerHits, RuleTraffic, WrittenEntry, WrittenRule};
+use super::{PeerHits, RuleTraffic};
+use crate::{
+    events::{NeededPath, PathUse},
+    policy::{EntryKey, WrittenEntry, WrittenRule},
+};
 
 /// What a port or a peer of a rule has met, on all the rule's nodes together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,5 +158,25 @@ impl<'c> Tables<'c> {
             }
         }
         sums
+    }
+}
+
+/// Marks the ports that the nodes of a rule use in another role. `paths` has the connections that the cluster needs under any leader.
+pub fn mark_other_roles(rule: &mut WrittenRule, paths: &[NeededPath], leader: Option<&str>) {
+    let Some(leader) = leader else { return };
+    let has_leader = rule.nodes.iter().any(|node| node == leader);
+    for entry in &mut rule.entries {
+        entry.is_of_another_role = paths.iter().filter(|path| entry.has_port(path.port)).any(|path| {
+            match (entry.key, path.used_for) {
+                (
+                    EntryKey::Ports,
+                    PathUse::Replication | PathUse::ProxyWrites | PathUse::Clients | PathUse::Peer,
+                ) => !has_leader && rule.nodes.contains(&path.to),
+                (EntryKey::PeerPorts, PathUse::Replication | PathUse::Peer) => rule.nodes == [leader],
+                // Only a candidate in the leader race asks the others, and a leader in failsafe mode.
+                (EntryKey::PeerPorts, PathUse::RestApi) => rule.nodes.contains(&path.from),
+                _ => false,
+            }
+        });
     }
 }

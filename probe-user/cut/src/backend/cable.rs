@@ -15,8 +15,9 @@ use super::{
 use netsplit_host::within;
 use netsplit_model::{
     cluster::Target,
-    cut::{Backend, DoubtKind, UnsupportedRule},
+    cut::{Backend, UnsupportedRule},
     policy::{Direction, NodePlan, Plan, PlannedRule, addresses_without, narrow::Cable},
+    proof::DoubtKind,
 };
 
 const LINK_LOCAL: IpNet = IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0), 10));

@@ -3,7 +3,10 @@
 
 use netsplit_model::{
     cut::{Backend, UnsupportedRule},
-    policy::{Action, Direction, Narrowing, PlannedRule, Terms, narrow::Process},
+    policy::{
+        Action, Direction, PlannedRule, Terms,
+        narrow::{Narrowing, Process},
+    },
 };
 
 #[expect(clippy::struct_excessive_bools, reason = "a table of what can be done and what cannot")]

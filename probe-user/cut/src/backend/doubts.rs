@@ -4,11 +4,7 @@ use std::fs;
 
 use super::{nat::NodeWithNat, nft, warnings::warn_once};
 use netsplit_host::within;
-use netsplit_model::{
-    cluster::Target,
-    cut::{CutDoubt, CutStatus},
-    policy::NodePlan,
-};
+use netsplit_model::{cluster::Target, cut::CutStatus, policy::NodePlan, proof::CutDoubt};
 
 /// Reads the network of a cut's node as it is now, and returns a doubt for each way. Warns of those that are new to this process.
 pub fn warn_of_doubts(part: &CutStatus) -> Vec<CutDoubt> {

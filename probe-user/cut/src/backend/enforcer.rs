@@ -21,9 +21,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
     cut::{BackendChoice, CutId, CutStatus, InForce, TcFlavour, UnsupportedRule},
-    events::EdgeProbe,
     policy::{NodePlan, PlannedRule},
-    proof::PlannedEdge,
+    proof::{EdgeProbe, PlannedEdge},
     traffic::{CutTraffic, RuleTraffic},
 };
 

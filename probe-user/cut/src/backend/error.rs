@@ -1,7 +1,7 @@
 //! Why a cut could not be applied, read or reverted.
 
-use super::{NftError, datapath::DatapathError, missing_capabilities, missing_for_ebpf, privilege_fix};
-use netsplit_host::NamespaceError;
+use super::{NftError, datapath::DatapathError, privilege_fix};
+use netsplit_host::{NamespaceError, missing_capabilities, missing_for_ebpf};
 use netsplit_model::{
     agent::{RefusalReason, Refused},
     cluster::{Protected, Target},

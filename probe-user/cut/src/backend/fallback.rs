@@ -15,8 +15,9 @@ use super::{
 use netsplit_host::within;
 use netsplit_model::{
     causes::in_a_line,
-    cut::{Backend, BackendChoice, CutDoubt, UnsupportedRule},
+    cut::{Backend, BackendChoice, UnsupportedRule},
     policy::{Direction, NodePlan},
+    proof::CutDoubt,
 };
 
 /// Makes an attempt with the enforcer for this choice. With `auto`, repeats it with nft if eBPF fails, and says why. An

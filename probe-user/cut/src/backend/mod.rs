@@ -41,7 +41,6 @@ pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, inte
 pub(crate) use lock::PATIENCE;
 pub use lock::{Busy, lock_holder};
 pub(crate) use netsplit_host::{POD_PRIVILEGE_FIX, privilege_fix};
-pub use netsplit_host::{PRIVILEGE_FIX, missing_capabilities, missing_for_ebpf};
 pub use nft::{Nft, NftError};
 pub(crate) use nft::{forwards_packets, journals as nft_journals};
 pub use real_time::{RealTimePriority, run_on_time};

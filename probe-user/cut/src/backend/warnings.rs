@@ -6,9 +6,9 @@ use ipnet::IpNet;
 
 use netsplit_host::{has_address, within};
 use netsplit_model::{
-    cut::{CutDoubt, DoubtKind},
     lock,
     policy::{NodePlan, PlannedRule},
+    proof::{CutDoubt, DoubtKind},
 };
 
 /// Warns unless this process has said the same before. A run checks each cut several times.

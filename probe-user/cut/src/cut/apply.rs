@@ -7,12 +7,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
-    CutError, hidden, protect, sockets, ssh_session,
+    hidden, protect, sockets, ssh_session,
     start::{Controller, arm, commit, wait},
 };
 use crate::{
     backend::{
-        BackendOptions, NamespaceLock, PreparedNode, Stamp, check_privilege, history, holds_on,
+        BackendOptions, CutError, NamespaceLock, PreparedNode, Stamp, check_privilege, history, holds_on,
         warnings::tell_of_own_peers, with_enforcer,
     },
     probe::lacks_link,

@@ -5,8 +5,7 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use super::CutError;
-use crate::backend::would_cut_protected;
+use crate::backend::{CutError, would_cut_protected};
 use netsplit_host::addresses_of_any_scope;
 use netsplit_model::{
     agent::{RefusalReason, Refused},

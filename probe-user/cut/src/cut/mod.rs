@@ -18,7 +18,6 @@ mod status;
 mod tunnel;
 mod unenforced;
 
-pub use crate::backend::CutError;
 pub use apply::{check_way_in, plan_enforcement};
 pub use exception::{addresses_of_nodes, refusal_with_exception};
 pub use names::with_names_checked;

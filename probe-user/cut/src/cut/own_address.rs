@@ -8,10 +8,8 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use probe_ebpf::abi::LOOPBACK_IFINDEX;
 
-use super::{
-    CutError,
-    protect::{first_cut, tables},
-};
+use super::protect::{first_cut, tables};
+use crate::backend::CutError;
 use netsplit_host::{address_towards, addresses_of_any_scope, within};
 use netsplit_model::{
     cluster::Protected,

@@ -3,11 +3,11 @@
 //! The check uses the compiled tables, not the policy's text, and covers all packets at once: see [`Tables::first_of`].
 
 use super::{
-    CutError, own_address,
+    own_address,
     ssh::{Connections, own_sessions},
     tunnel,
 };
-use crate::backend::with_routers_spared;
+use crate::backend::{CutError, with_routers_spared};
 use netsplit_host::namespace_of;
 use netsplit_model::{
     cluster::Protected,

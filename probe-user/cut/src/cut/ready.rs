@@ -8,11 +8,11 @@ use std::{
 };
 
 use super::{
-    CutError, Guard,
+    Guard,
     apply::apply_for,
     start::{Controller, Start},
 };
-use crate::backend::PATIENCE;
+use crate::backend::{CutError, PATIENCE};
 use netsplit_model::{
     clock::BootInstant,
     cut::{Cut, CutId, CutRequest},

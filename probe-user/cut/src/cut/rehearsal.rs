@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 
 use super::{
-    CutError,
     apply::{check_targets, check_way_in, plan_enforcement},
     protect, ssh_session,
 };
+use crate::backend::CutError;
 use netsplit_model::{cluster::Protected, cut::CutRehearsal, policy::Plan};
 
 /// Refuses a cut on this machine for the reasons for which [`apply`](super::apply()) would.

@@ -11,17 +11,16 @@ use std::net::SocketAddr;
 use probe_ebpf::abi::{Carries, Way};
 
 use super::{
-    CutError,
     protect::tables,
     sockets,
     ssh::{Connections, SshSession, other_sessions, own_sessions},
     tunnel,
 };
-use crate::backend::warnings::warn_once;
+use crate::backend::{CutError, warnings::warn_once};
 use netsplit_host::{namespace_of, within};
 use netsplit_model::{
-    cut::DoubtKind,
     policy::{NodePlan, Plan, PlannedRule},
+    proof::DoubtKind,
     tables::{PacketContext, PacketQuery, Tables},
 };
 

@@ -6,8 +6,7 @@ use std::{
     time::Duration,
 };
 
-use super::CutError;
-use crate::backend::{PreparedNode, RealTimePriority};
+use crate::backend::{CutError, PreparedNode, RealTimePriority};
 use netsplit_model::{clock::BootInstant, cut::InForce};
 
 /// The longest time until the start. The nodes are locked until then.

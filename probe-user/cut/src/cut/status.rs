@@ -3,13 +3,13 @@
 use std::{collections::BTreeSet, sync::Once};
 
 use super::{hidden::with_hidden_rules, revert::busy, with_names_checked};
-use crate::backend::{CutError, ENFORCERS, Enforcer, HostId, check_privilege, history, missing_for_ebpf};
-use netsplit_host::within;
+use crate::backend::{CutError, ENFORCERS, Enforcer, HostId, check_privilege, history};
+use netsplit_host::{missing_for_ebpf, within};
 use netsplit_model::{
     agent::OtherHosts,
     cluster::Target,
     cut::{CutId, CutStatus},
-    events::EdgeProbe,
+    proof::EdgeProbe,
     traffic::CutTraffic,
 };
 

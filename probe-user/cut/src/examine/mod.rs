@@ -5,8 +5,9 @@ mod trial;
 
 use crate::backend::{
     kernels::{OLDEST, Release},
-    missing_capabilities, missing_for_ebpf, privilege_fix,
+    privilege_fix,
 };
+use netsplit_host::{missing_capabilities, missing_for_ebpf};
 use netsplit_model::agent::{Ability, CheckResult};
 
 /// Tries each way of cutting. Changes nothing outside network namespaces that it makes itself.

@@ -1,7 +1,8 @@
 //! The ways of cutting that `netsplit doctor` tries, and what it says of each. `attempt` makes the cuts.
 
 use super::attempt::{Attempt, close_socket, make_tap_device};
-use crate::backend::{missing_for_ebpf, privilege_fix};
+use crate::backend::privilege_fix;
+use netsplit_host::missing_for_ebpf;
 use netsplit_model::{
     agent::{Ability, CheckResult},
     cut::{BackendChoice, TcFlavour},

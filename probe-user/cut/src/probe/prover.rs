@@ -14,9 +14,9 @@ use std::{
 use super::round::{ProbeHosts, probe_edges_while};
 use netsplit_model::{
     clock::wait_until,
-    cut::{CutId, DoubtKind},
-    events::{EdgeProbe, Event, EventSink, Source},
-    proof::{PlannedEdge, RuleHits, RuleId},
+    cut::CutId,
+    events::{Event, EventSink, Source},
+    proof::{DoubtKind, EdgeProbe, PlannedEdge, RuleHits, RuleId},
 };
 
 /// How long probes wait until the cluster's own packets have hit every rule. A run counts its seconds from the first

@@ -16,8 +16,7 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
     cut::CutId,
-    events::{EdgeProbe, ProbeMet},
-    proof::{PlannedEdge, PlannedProbe, RuleHits, RuleId},
+    proof::{EdgeProbe, PlannedEdge, PlannedProbe, ProbeMet, RuleHits, RuleId},
 };
 
 /// How many probes run at the same time. Each takes a thread and a socket, and two entries in the kernel's table of neighbours, which

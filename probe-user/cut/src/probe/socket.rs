@@ -18,10 +18,7 @@ use rustix::{
     },
 };
 
-use netsplit_model::{
-    events::ProbeMet,
-    proof::{PlannedProbe, ProbeKind},
-};
+use netsplit_model::proof::{PlannedProbe, ProbeKind, ProbeMet};
 
 /// How long a probe waits. The kernel repeats a SYN after a second (RFC 6298 2.1). The wait is shorter, so that one
 /// probe is one packet.

@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use netsplit_agent::{
-    cut::{Connections, CutError, addresses_of_nodes, check_way_to_host, refusal_with_exception},
+    backend::CutError,
+    cut::{Connections, addresses_of_nodes, check_way_to_host, refusal_with_exception},
     host::namespace_of,
 };
 use netsplit_model::{

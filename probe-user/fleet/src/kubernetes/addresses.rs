@@ -102,7 +102,7 @@ impl SeenAddresses {
         let sink = EventSink::to({
             let seen = Arc::clone(&seen);
             move |event| {
-                lock(&seen).take(&event);
+                event.note_pod_address(&mut lock(&seen));
                 events.send(event);
             }
         });

@@ -12,7 +12,7 @@ use super::{
     start::id_of,
 };
 use crate::{Remote, members::Connected, session::Order};
-use netsplit_agent::cut::CutError;
+use netsplit_agent::backend::CutError;
 use netsplit_model::{
     agent::{
         ActionOutcome, ActionRequest, Agent, Answer, CheckResult, HostFacts, Operation, OtherHosts, PutBack,

@@ -10,10 +10,11 @@ use netsplit_model::{
     agent::{Request, TO_THE_END},
     clock::BootInstant,
     events::{
-        CONTAINER_STARTS, Event, Gap, GapCause, HeldAddresses, InsideState, LostAgent, NodeRole, Payload,
-        ProxyView, SeenAgain, SilentHost, Source, Trouble, Watched, Writable,
+        Event, Gap, GapCause, HeldAddresses, InsideState, LostAgent, NodeRole, Payload, ProxyView, SeenAgain,
+        SilentHost, Source, Trouble, Watched, Writable,
     },
     lock,
+    secrets::CONTAINER_STARTS,
 };
 
 /// How long one question waits until a new agent has seen everything.

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use netsplit_model::{
-    clients::{APP, ClientOrder, ClientPlan, ClientsOrder, Counts, Does, READER},
+    agent::ClientsOrder,
+    clients::{APP, ClientOrder, ClientPlan, Counts, Does, READER},
     cluster::Inventory,
     events::{ClientRead, ClientReady, ClientTrouble, Event, NamedWrite, NodeRole, WriteOutcome},
 };

@@ -4,21 +4,18 @@ use std::time::Duration;
 
 use super::{attempt::ARRIVAL, cluster::Cluster, moves::Located};
 use crate::recorder::Recorder;
-use netsplit_model::agent::CutNodes;
-use netsplit_model::agent::WhenBusy;
-use netsplit_model::clock::wait_until;
 use netsplit_model::{
-    agent::{Agent, RefusalReason, Refused, Request, TO_THE_END},
+    agent::{Agent, CutNodes, RefusalReason, Refused, Request, TO_THE_END, WhenBusy},
     at_once,
     causes::in_a_line,
-    clock::BootInstant,
-    cut::{self, Cut, CutId, CutStatus, DoubtKind, TcFlavour, hiding_all},
+    clock::{BootInstant, wait_until},
+    cut::{self, Cut, CutId, CutStatus, TcFlavour, hiding_all},
     document::in_a_row,
-    events::{Applied, CutLinks, Event, Reverted, Source},
+    events::{Applied, CutLinks, Event, Reverted, Source, Unenforced},
     explain::{close_paths, links, parties_of},
-    policy::{AddressSurvey, Lookup, NodePlan, Plan},
-    proof::{PlannedEdge, planned_edges},
-    traffic::WrittenCut,
+    policy::{AddressSurvey, Lookup, NodePlan, Plan, WrittenCut},
+    proof::{DoubtKind, PlannedEdge, planned_edges},
+    traffic::mark_other_roles,
 };
 
 /// How long all peers of a cut may take to name their addresses. The next step waits for that.
@@ -100,7 +97,7 @@ impl<'run> Cuts<'run> {
         self.record_applied(&cut, plan, &edges);
         let mut written = WrittenCut { cut: cut.id.to_string(), rules: located.written.clone() };
         for rule in &mut written.rules {
-            rule.mark_other_roles(&paths, located.roles.leader.as_deref());
+            mark_other_roles(rule, &paths, located.roles.leader.as_deref());
         }
         self.recorder.sink().send(Event::now(None, Source::Cut, None, written));
         if let Ok(links) = links {
@@ -181,7 +178,7 @@ impl<'run> Cuts<'run> {
     /// Records a lapse if a peer has got an address that the cut missed.
     fn record_new_addresses(&self, held: &AppliedCut) {
         let (agent, deadline) = (self.agent, BootInstant::now() + ADDRESS_CHECK);
-        let lapses = held.survey.lapses(&held.id, |machine| {
+        let outdated = held.survey.outdated_nodes(|machine| {
             // The record has each move of a pod.
             if machine.transport.pod().is_some() {
                 return Vec::new();
@@ -189,6 +186,7 @@ impl<'run> Cuts<'run> {
             let request = Request::LookUp(machine.transport.clone(), Lookup::Addresses);
             agent.call(request, &|| BootInstant::now() > deadline).unwrap_or_default()
         });
+        let lapses = Unenforced::outdated_on(&held.id, outdated);
         for (node, lapse) in lapses {
             self.recorder.sink().send(Event::now(Some(&node), Source::Cut, None, lapse));
         }

@@ -8,8 +8,7 @@ use netsplit_model::{
     cluster::{Inventory, Node, SSH_PORT, Target},
     document::nearest,
     events::PathUse,
-    policy::{Found, Lookup, Peer, Policy, Port, PortRange, Protocol, Role, Terms},
-    traffic::WrittenRule,
+    policy::{Found, Lookup, Peer, Policy, Port, PortRange, Protocol, Role, Terms, WrittenRule},
 };
 
 /// A port or a range that a policy has.

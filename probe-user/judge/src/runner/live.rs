@@ -10,7 +10,8 @@ use crate::recorder::Recorder;
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     clock::BootInstant,
-    events::{Applied, EdgeProbe, Event, EventKind},
+    events::{Applied, Event, EventKind},
+    proof::EdgeProbe,
     system::Word,
 };
 use netsplit_record::{

@@ -9,12 +9,12 @@ use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     causes::in_a_line,
     cluster::{Inventory, Misplaced, PodAddresses, Target},
-    cut::{CutDoubt, DoubtKind},
     events::Event,
     policy::{
-        AddressSurvey, Found, Lookup, Plan, Policy, ResolveError, Roles, Targets, resolve, resolve_asking,
+        AddressSurvey, Found, Lookup, Plan, Policy, ResolveError, Roles, Targets, WrittenRule, resolve,
+        resolve_asking,
     },
-    traffic::WrittenRule,
+    proof::{CutDoubt, DoubtKind},
 };
 
 /// A plan, and the addresses with which it was made.
@@ -168,7 +168,7 @@ impl Attempt<'_> {
 fn addresses_after(first: &Inventory, events: &[Event]) -> PodAddresses {
     let mut addresses = PodAddresses::of(first);
     for event in events {
-        addresses.take(event);
+        event.note_pod_address(&mut addresses);
     }
     addresses
 }

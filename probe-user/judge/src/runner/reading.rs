@@ -5,6 +5,7 @@
 use std::{borrow::Cow, collections::BTreeSet, time::Duration};
 
 use super::attempt::{Attempt, GLANCE};
+use netsplit_model::events::Rows;
 use netsplit_model::{
     agent::{Request, TO_THE_END},
     causes::in_a_line,
@@ -201,9 +202,9 @@ impl Attempt<'_> {
         let parts = kept.ids.iter().filter_map(|id| kept.run.parts(*id));
         let named = parts.filter_map(|(client, row)| Some((clients.get(client)?.as_str(), row)));
         self.tell(group, leader, RowsTwice::among(&kept.store, named));
-        let all = kept.run.rows(&clients, &kept.ids);
+        let all = Rows::of_run(kept.run, &clients, &kept.ids);
         for (node, ids) in copies {
-            let rows = match ids.map(|ids| kept.run.rows(&clients, &ids)) {
+            let rows = match ids.map(|ids| Rows::of_run(kept.run, &clients, &ids)) {
                 Ok(rows) if reading.works_everywhere || rows.beyond(&all).next().is_some() || rows == all => {
                     NodeRows::Has(rows)
                 }

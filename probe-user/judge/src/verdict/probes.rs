@@ -9,9 +9,11 @@ use super::{
 use netsplit_model::{
     clock::BootInstant,
     cut::Backend,
-    events::{Applied, DoubtedCut, EdgeProbe, Event, ProbeMet, Reverted, Unenforced},
+    events::{Applied, DoubtedCut, Event, Reverted, Unenforced},
     policy::Protocol,
-    proof::{Edge, EdgeVerdict, PlannedEdge, ProbeKind, RuleHits, edges, edges_enforced},
+    proof::{
+        Edge, EdgeProbe, EdgeVerdict, PlannedEdge, ProbeKind, ProbeMet, RuleHits, edges, edges_enforced,
+    },
 };
 use netsplit_record::Zero;
 

@@ -110,11 +110,12 @@ mod tests {
     use netsplit_model::{
         cluster::{Inventory, Target},
         cut::{CutStatus, HookKind, HookStatus, RuleStatus},
-        events::{EdgeProbe, ProbeMet, Reverted, Source},
+        events::{Reverted, Source},
         policy::{self, PlannedRule, Protocol, Roles, Targets, resolve},
         proof::{
+            EdgeProbe,
             EdgeVerdict::{Confirmed, Leaked, NoTraffic},
-            planned_edges,
+            ProbeMet, planned_edges,
         },
     };
     use netsplit_record::{

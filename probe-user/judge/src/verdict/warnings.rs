@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use super::{recorded::RecordedRun, rules::RuleLine};
 use netsplit_model::{
-    events::{Applied, DoubtedCut, EdgeProbe, Event, Source, Trouble},
-    traffic::{CutUsage, EntryUse, RuleTraffic, SentProbe, WrittenCut, WrittenEntry, WrittenRule},
+    events::{Applied, DoubtedCut, Event, Source, Trouble},
+    policy::{WrittenCut, WrittenEntry, WrittenRule},
+    proof::EdgeProbe,
+    traffic::{CutUsage, EntryUse, RuleTraffic, SentProbe},
 };
 use netsplit_record::{CutByHand, EntryName, RuleName, Warning};
 use netsplit_scenario::StepKind;

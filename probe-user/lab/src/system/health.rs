@@ -17,12 +17,12 @@ use netsplit_agent::{
     Local,
     host::{Ended, Process, Shell},
 };
+use netsplit_model::events::roles_said_by;
 use netsplit_model::{
     agent::{Agent, Request, TO_THE_END},
     at_once,
     cluster::{Healed, Inventory, Node, Server},
     events::{CommandResult, Event, EventSink, NodeRole, OfKind, Source},
-    policy::Roles,
 };
 use netsplit_record::{View, named_by_group, role_in_groups};
 
@@ -122,7 +122,7 @@ impl SystemLab<'_> {
             schema: 1,
             name: self.layout.name().to_string(),
             inventory: self.layout.inventory().display().to_string(),
-            leader: Roles::said_by(&roles).leader,
+            leader: roles_said_by(&roles).leader,
             system: Some(self.cluster.name().to_owned()),
             problems: self.cluster.nodes.iter().flat_map(|node| self.idle_servers(node)).collect(),
             hosts: hosts.collect(),

@@ -6,8 +6,8 @@ use probe_ebpf::decode::protocol;
 
 use super::{Cell, Class, Effect, MatchedRule, Party, Reachability, matrix::cells, reach_after_cuts};
 use netsplit_core::{
-    cluster::Inventory,
-    events::{CutLink, Host, NeededPath, PathUse},
+    cluster::{Host, Inventory},
+    events::{CutLink, NeededPath, PathUse},
     policy::{Action, Plan, PlannedRule, Roles},
     tables::CompileError,
 };

@@ -25,10 +25,11 @@ use crate::{
 use attempt::Attempt;
 use netsplit_host::{Ended, NoResult, Shell, address_now, last_line};
 use netsplit_model::{
-    clients::{APP, ClientOrder, ClientPlan, Does, Patience, Route},
+    clients::{APP, ClientOrder, ClientPlan, Does, Route},
     clock::BootInstant,
     cluster::{Inventory, Node},
-    events::{ClientReady, ClientWrite, NodeRole, Source, Trouble, Writable, WriteOutcome, WritesTo},
+    document::Patience,
+    events::{ClientReady, ClientWrite, NodeRole, Rows, Source, Trouble, Writable, WriteOutcome, WritesTo},
     lock,
     system::{RunNumber, System},
 };
@@ -384,7 +385,7 @@ impl CommandClient {
             Err(why) => Err(format!("`read` {why}")),
         };
         attempt.end(self.operations.own_trouble());
-        let rows = ids.map(|ids| self.run.rows(&self.clients.0, &ids));
+        let rows = ids.map(|ids| Rows::of_run(self.run, &self.clients.0, &ids));
         let answered = rows.is_ok().then_some(node.name);
         self.operations.read(answered.as_deref(), attempt.begin, rows);
         if answered.is_none() {

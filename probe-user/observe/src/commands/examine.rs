@@ -10,12 +10,12 @@ use super::{
 };
 use crate::timeout;
 use netsplit_host::{Shell, block_on, is_here};
+use netsplit_model::events::roles_said_by;
 use netsplit_model::{
     agent::{Ability, CheckResult, Risk},
     at_once,
     cluster::{Inventory, Node},
     events::{NodeRole, WriteOutcome},
-    policy::Roles,
     system::{RunNumber, System},
 };
 
@@ -52,7 +52,7 @@ pub(super) fn dependents(cluster: &Inventory, node: &Node) -> Option<CheckResult
 /// `ready`, `fenced` and `warnings` are about all groups, so they run only with the first.
 fn of_group(cluster: &Inventory, system: &System, is_first: bool) -> Vec<CheckResult> {
     let roles = node_roles(cluster);
-    let (writer, has_client) = (Roles::said_by(&roles).leader, cluster.why_no_client().is_none());
+    let (writer, has_client) = (roles_said_by(&roles).leader, cluster.why_no_client().is_none());
     let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
     let of_nodes = at_once(here, |node| {
         let role = roles.get(&node.name);

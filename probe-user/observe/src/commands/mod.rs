@@ -38,7 +38,7 @@ use tokio::sync::oneshot;
 use crate::stall::timeout;
 use busy::Busy;
 use netsplit_host::{Ended, NoResult, Shell};
-use netsplit_model::clients::Patience;
+use netsplit_model::document::Patience;
 
 /// Runs a command on a thread of its own, and adds the time in which it is busy itself to `busy`. Dropping the future kills the command.
 async fn run(shell: Shell, text: &str, limit: Duration, busy: &Busy) -> Result<Ended, NoResult> {

@@ -9,12 +9,12 @@ use futures_util::future::join_all;
 use super::{CommandClient, Group, examine::dependents, node_roles, run_app};
 use crate::{Identity, InsideObservers, ObserveError, Observed, Operations, Watcher};
 use netsplit_host::is_here;
-use netsplit_model::events::NodeRole;
 use netsplit_model::{
-    agent::{CheckResult, Watching},
+    agent::{CheckResult, ClientsOrder, Watching},
     at_once,
-    clients::{APP, ClientOrder, ClientsOrder},
+    clients::{APP, ClientOrder},
     cluster::{Inventory, Target},
+    events::{NodeRole, roles_said_by},
     policy::Roles,
     system::RunNumber,
 };
@@ -75,9 +75,9 @@ impl Observed for Commands<'_> {
 
     fn roles(&self) -> Result<Roles, ObserveError> {
         let answers = at_once(self.0.by_group(), |group| node_roles(&group));
-        let mut roles = answers.first().map_or_default(Roles::said_by);
+        let mut roles = answers.first().map_or_default(roles_said_by);
         for (group, answer) in self.0.groups().iter().zip(answers) {
-            if let Some(leader) = Roles::said_by(&answer).leader {
+            if let Some(leader) = roles_said_by(&answer).leader {
                 roles.of_groups.insert(*group, leader);
             }
             for (node, role) in answer {

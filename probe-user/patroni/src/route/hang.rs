@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use netsplit_causes::{Run, Witness, lasted, later};
-use netsplit_model::{
-    clients::{Patience, Session},
-    events::WriteOutcome,
-};
+use netsplit_model::{clients::Session, document::Patience, events::WriteOutcome};
 use netsplit_record::{ClientHistory, Write};
 
 /// A single attempt hangs if it lasts this long.

@@ -25,8 +25,8 @@ use netsplit_model::{
     agent::{RefusalReason, Refused},
     at_once,
     cluster::{Node, Server},
-    events::ProbeMet,
     paths::{Attempt, Endpoint, Outcome, Tried},
+    proof::ProbeMet,
 };
 
 /// How long each new socket waits for its answer, in milliseconds. The kernel repeats the last SYN, so five must be lost for a finding.

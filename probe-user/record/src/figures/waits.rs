@@ -5,8 +5,9 @@ use std::time::Duration;
 use super::{Figure, basis::OutageBasis, hidden::HiddenOutage};
 use crate::{ClientHistory, History, Outage, OutageEnd, WRITE_PAUSE, Zero, milliseconds};
 use netsplit_model::{
-    clients::{Does, Patience, Session},
+    clients::{Does, Session},
     clock::BootInstant,
+    document::Patience,
     events::GapCause,
 };
 

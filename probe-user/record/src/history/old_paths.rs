@@ -1,7 +1,8 @@
 //! The paths of a record that has only the links of its cuts. It has no ports, so these are the defaults.
 
 use netsplit_model::{
-    events::{CutLink, Host, HostRuns, NeededPath, PathUse},
+    cluster::{Host, HostRuns},
+    events::{CutLink, NeededPath, PathUse},
     system::SystemKind,
 };
 

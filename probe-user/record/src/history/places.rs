@@ -7,10 +7,10 @@ use crate::{View, Write};
 use netsplit_model::{
     clients::{ANY_SITE, APP, ClientPlan, Counts, Does},
     clock::BootInstant,
-    cluster::Site,
+    cluster::{Host, HostRuns, Site},
     events::{
-        CutLink, CutLinks, Environment, Event, Host, HostRuns, Hosts, NeededPath, PairedSite, Reverted,
-        StepEffect, StepEffects, StepMark, WriteOutcome,
+        CutLink, CutLinks, Environment, Event, Hosts, NeededPath, PairedSite, Reverted, StepEffect,
+        StepEffects, StepMark, WriteOutcome,
     },
     system::Word,
 };

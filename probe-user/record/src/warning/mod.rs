@@ -5,7 +5,11 @@ mod words;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_model::{consequence::Consequence, cut::CutDoubt, policy::PortRange, traffic::EntryKey};
+use netsplit_model::{
+    consequence::Consequence,
+    policy::{EntryKey, PortRange},
+    proof::CutDoubt,
+};
 
 /// A reason for which a run may have tested less, or something else, than its scenario says. Or harm that no figure shows.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! The words of each warning. They have no capital and no full stop, so that a verdict's reason can have them.
 
 use super::{EntryName, RuleName, Warning};
-use netsplit_model::{document::in_a_row, traffic::EntryKey};
+use netsplit_model::{document::in_a_row, policy::EntryKey};
 
 /// The number of ports and peers that one sentence names. JSON has all.
 const MOST_ENTRIES: usize = 8;

@@ -11,7 +11,7 @@ use netsplit_judge::{
 };
 use netsplit_model::{
     events::{EventKind, MadeFrom, Source},
-    traffic::EntryKey,
+    policy::EntryKey,
 };
 use serde_json::json;
 

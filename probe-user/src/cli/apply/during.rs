@@ -26,16 +26,15 @@ use crate::{
 };
 use netsplit_agent::cut::watch_enforcement;
 use netsplit_judge::verdict::warnings::{UnusedRule, of_cut};
-use netsplit_model::agent::CutNodes;
 use netsplit_model::{
-    agent::{Agent, RefusalReason, Request, TO_THE_END},
+    agent::{Agent, CutNodes, RefusalReason, Request, TO_THE_END},
     clock::wait_until,
     cluster::Target,
     cut::{Cut, CutId, CutStatus},
     document::counted,
     events::{Payload, Unenforced},
-    policy::rule_in_words,
-    traffic::{CutTraffic, CutUsage, RuleTraffic, WrittenRule},
+    policy::{WrittenRule, rule_in_words},
+    traffic::{CutTraffic, CutUsage, RuleTraffic},
 };
 use netsplit_report::warnings_in_words;
 

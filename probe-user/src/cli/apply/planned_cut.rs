@@ -22,9 +22,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::{Inventory, Target},
     cut::{BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, mark_hidden, overriding_cuts},
-    policy::{AddressSurvey, Direction, Lookup, NodePlan, Plan, Policy, Roles, too_large},
+    policy::{AddressSurvey, Direction, Lookup, NodePlan, Plan, Policy, Roles, WrittenRule, too_large},
     proof::{PlannedEdge, edges_to_prove, planned_edges},
-    traffic::WrittenRule,
 };
 
 /// A policy that is resolved for its cluster.

@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use netsplit_model::{
-    cluster::{Inventory, Sites},
-    events::{CutLink, Host, HostRuns},
+    cluster::{Host, HostRuns, Inventory, Sites},
+    events::CutLink,
     explain::{links, parties_of},
     policy::{Plan, Roles},
     system::Word,

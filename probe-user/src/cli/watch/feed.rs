@@ -143,7 +143,7 @@ impl Feed {
         }
         let secrets = netsplit_model::secrets::KNOWN.now();
         for event in self.events.try_iter().flat_map(|event| self.filter.kept(event)) {
-            self.silent.take(secrets.in_event(event), now.boot);
+            self.silent.take(event.masked(&secrets), now.boot);
         }
         for HostReport { host, cuts, observes } in self.hosts.try_iter() {
             if cuts.is_ok() {

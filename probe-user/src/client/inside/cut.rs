@@ -11,8 +11,8 @@ use tokio::{
 
 use crate::client::job::{Action, Job, Trouble};
 use netsplit_agent::{
-    backend::{Enforcer, Meter, Nft},
-    cut::{CutError, Ready, revert},
+    backend::{CutError, Enforcer, Meter, Nft},
+    cut::{Ready, revert},
 };
 use netsplit_model::{
     causes::in_a_line,

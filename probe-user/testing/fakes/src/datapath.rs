@@ -4,7 +4,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 use netsplit_model::policy::{
-    Action, Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol, narrow::LongerThan,
+    Action, Direction, Flows, PlannedRule, PortRange, Protocol,
+    narrow::{LongerThan, Narrowing},
 };
 use probe_ebpf::{
     abi::Way,

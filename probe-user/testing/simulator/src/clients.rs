@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use netsplit_model::{
-    clients::{APP, BESIDE, ClientPlan, Does, Patience, Session},
+    clients::{APP, BESIDE, ClientPlan, Does, Session},
+    document::Patience,
     events::{
         ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NamedWrite, NodeRole, Source,
         Watched, Writable, WriteOutcome,

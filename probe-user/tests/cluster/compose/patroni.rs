@@ -173,14 +173,14 @@ fn a_subscriber_still_works_after_a_run(project: &Project, mut cluster: Inventor
 
     project.sql(primary, &[create]);
     cluster.client.as_mut().unwrap().connect = format!("{primary} dbname=netsplit");
-    netsplit_fakes::save_inventory(&cluster, &folder.join("inventory.toml"));
+    netsplit_fakes::save_inventory(&cluster, folder.join("inventory.toml"));
     for command in ["run power.toml --dry-run", "run power.toml --yes"] {
         let refused = project.netsplit(&format!("{command} --cluster inventory.toml"));
         refused.assert_ends(3, "`shop` is not on pg");
         refused.assert_ends(3, "`lost_slots = 2`");
     }
     cluster.accept = toml::from_str("lost_slots = 2\nbecause = 'Only standbys fail.'").unwrap();
-    netsplit_fakes::save_inventory(&cluster, &folder.join("inventory.toml"));
+    netsplit_fakes::save_inventory(&cluster, folder.join("inventory.toml"));
     let ran = project.netsplit("run power.toml --cluster inventory.toml --yes --out power");
     assert_eq!(ran.code, Some(0), "{}{}", ran.err, ran.out);
     assert!(ran.err.contains("`host replication replicator 127.0.0.1/32"), "{}", ran.err);

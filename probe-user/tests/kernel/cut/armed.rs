@@ -4,7 +4,8 @@ use std::{thread, time::Duration};
 
 use netsplit_agent::{
     Local,
-    cut::{CutError, Guard, Ready, status},
+    backend::CutError,
+    cut::{Guard, Ready, status},
 };
 use netsplit_model::{
     agent::{Agent, RefusalReason, Request, TO_THE_END},

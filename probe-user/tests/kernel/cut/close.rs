@@ -7,7 +7,8 @@ use std::{
 };
 
 use netsplit_agent::{
-    cut::{CutError, Guard, apply},
+    backend::CutError,
+    cut::{Guard, apply},
     host::within,
 };
 use netsplit_model::{

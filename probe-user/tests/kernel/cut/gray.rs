@@ -11,8 +11,8 @@ use netsplit_agent::host::within;
 use netsplit_model::{
     cut::BackendChoice,
     policy::{
-        Action, Narrowing, PlannedRule, Protocol,
-        narrow::{LongerThan, TcpFlags},
+        Action, PlannedRule, Protocol,
+        narrow::{LongerThan, Narrowing, TcpFlags},
     },
 };
 

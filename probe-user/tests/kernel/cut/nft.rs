@@ -17,7 +17,7 @@ use netsplit_model::{
     causes::in_a_line,
     cut::{BackendChoice, CutRequest},
     events::{EventSink, HitSummary},
-    policy::{Action, Direction, Narrowing, PlannedRule, Protocol},
+    policy::{Action, Direction, PlannedRule, Protocol, narrow::Narrowing},
 };
 
 use crate::{

@@ -7,9 +7,8 @@ use netsplit_agent::{
 use netsplit_model::{
     cluster::Inventory,
     cut::{BackendChoice, Cut, CutRequest, DEFAULT_LEASE},
-    events::ProbeMet,
     policy::{Action, Direction, Flows, NodePlan, Plan, PlannedRule, Protocol, RejectWith},
-    proof::{Edge, EdgeVerdict, PlannedEdge, edges as judged, planned_edges},
+    proof::{Edge, EdgeVerdict, PlannedEdge, ProbeMet, edges as judged, planned_edges},
 };
 use serde_json::Value;
 

@@ -8,10 +8,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{
-    cut::{CutError, apply},
-    host::within,
-};
+use netsplit_agent::{backend::CutError, cut::apply, host::within};
 use netsplit_model::cluster::Protected;
 
 use crate::{

@@ -7,8 +7,8 @@ use netsplit_fakes::datapath::Outcome;
 use netsplit_model::{
     cut::{BackendChoice, Lapse},
     policy::{
-        Flows, Narrowing, PlannedRule,
-        narrow::{Idle, OnlyOpen, Probability, Share},
+        Flows, PlannedRule,
+        narrow::{Idle, Narrowing, OnlyOpen, Probability, Share},
     },
 };
 use probe_ebpf::{

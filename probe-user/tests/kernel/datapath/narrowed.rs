@@ -9,8 +9,8 @@ use netsplit_model::{
     cluster::Target,
     cut::BackendChoice,
     policy::{
-        Action, Narrowing, PlannedRule,
-        narrow::{AboveRate, Flap, FromByte, FromPacket, LongerThan, Probability, Seed},
+        Action, PlannedRule,
+        narrow::{AboveRate, Flap, FromByte, FromPacket, LongerThan, Narrowing, Probability, Seed},
     },
 };
 use probe_ebpf::{abi::Chance, decode::tcp_flag::ACK, frames::Frame};

@@ -2,8 +2,8 @@
 
 use ipnet::IpNet;
 use netsplit_model::policy::{
-    Action, Direction, Flows, Narrowing, PlannedRule, PortRange, Protocol,
-    narrow::{LongerThan, TcpFlags},
+    Action, Direction, Flows, PlannedRule, PortRange, Protocol,
+    narrow::{LongerThan, Narrowing, TcpFlags},
 };
 use proptest::{prelude::*, test_runner::TestRunner};
 

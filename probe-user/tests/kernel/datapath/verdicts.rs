@@ -13,7 +13,10 @@ use netsplit_model::{
     cluster::Target,
     cut::{Backend, BackendChoice, CutRequest},
     events::{EventSink, HitSummary},
-    policy::{Direction, Narrowing, PlannedRule, Protocol, narrow::LongerThan},
+    policy::{
+        Direction, PlannedRule, Protocol,
+        narrow::{LongerThan, Narrowing},
+    },
 };
 use probe_ebpf::{
     abi::{DatapathEvent, Way},

@@ -14,9 +14,8 @@ use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Action, Direction, Flows, Narrowing, Peer, PlannedRule, Port, PortRange, Protocol, RejectWith, Terms,
-};
+use super::{Action, Direction, Flows, Peer, PlannedRule, Port, PortRange, Protocol, RejectWith, Terms};
+use crate::policy::narrow::Narrowing;
 pub(crate) use cover::{Obstacle, stopping_cuts};
 use region::Region;
 pub use set::addresses_without;

@@ -10,9 +10,9 @@ use super::{
     values::{self, Family, wrong},
 };
 use crate::policy::{
-    Action, Direction, Exception, Flows, Narrowing, Peer, Protocol, RejectWith,
+    Action, Direction, Exception, Flows, Peer, Protocol, RejectWith,
     except::other_addresses,
-    narrow::{LongerThan, Nth, Probability, Process, ProcessBy, ShorterThan, TcpFlags},
+    narrow::{LongerThan, Narrowing, Nth, Probability, Process, ProcessBy, ShorterThan, TcpFlags},
     parse::{Wrong, reject_with},
 };
 

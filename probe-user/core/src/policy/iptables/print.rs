@@ -2,7 +2,10 @@
 
 use std::fmt::Display;
 
-use crate::policy::{Exception, Flows, Narrowing, Peer, Policy, Port, Rule, narrow::Process};
+use crate::policy::{
+    Exception, Flows, Peer, Policy, Port, Rule,
+    narrow::{Narrowing, Process},
+};
 
 /// Keys with their values as TOML.
 type Fields = Vec<(&'static str, String)>;

@@ -14,7 +14,7 @@ use super::{
     word::{self, At, Wrong},
 };
 use crate::policy::{
-    Action, Direction, Flows, Narrowing, Policy, Protocol, Role, Rule, SparedInterfaces, Topology,
+    Action, Direction, Flows, Policy, Protocol, Role, Rule, SparedInterfaces, Topology, narrow::Narrowing,
     terms::Draft,
 };
 use netsplit_text::document::{Problem, Problems, Rejected, Span};

@@ -9,8 +9,8 @@ use super::{
     word::{At, Wrong},
 };
 use crate::policy::{
-    Direction, Exception, Exceptions, Flows, Narrowing, Peer, Port, Protocol, RejectWith, SparedInterfaces,
-    Terms,
+    Direction, Exception, Exceptions, Flows, Peer, Port, Protocol, RejectWith, SparedInterfaces, Terms,
+    narrow::Narrowing,
 };
 use netsplit_text::{
     document::{Reported, Table, Value, did_you_mean, list_of},

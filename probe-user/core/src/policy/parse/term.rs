@@ -4,7 +4,7 @@ use super::{
     port,
     word::{self, At, Wrong},
 };
-use crate::policy::{Delay, Namer, Narrowing, Peer, Port, Role};
+use crate::policy::{Delay, Namer, Peer, Port, Role, narrow::Narrowing};
 use netsplit_text::{
     document::{Reported, Table, Value},
     schema::{self, Key, flag, one_of, some_of},

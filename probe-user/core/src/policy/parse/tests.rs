@@ -1,4 +1,5 @@
 use super::parse;
+use crate::policy::narrow::Narrowing;
 use crate::policy::{tests::policy, *};
 use netsplit_text::causes::drawn;
 

@@ -10,10 +10,10 @@ use ipnet::IpNet;
 use super::{AddressSurvey, Found, Lookup, Targets, Why, resolve_asking};
 use crate::{
     cluster::{Inventory, Node, Target},
-    cut::DoubtKind,
     policy::{
         LOOPBACK, NodePlan, Peer, Plan, PlannedRule, Policy, Port, Role, Roles, Terms, addresses_without,
     },
+    proof::DoubtKind,
 };
 
 impl Terms<Peer, Port> {

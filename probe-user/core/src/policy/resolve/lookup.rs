@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use super::{ResolveError, Targets, Why, resolve};
 use crate::{
     cluster::{Inventory, Node, Pod, Target},
-    cut::{CutDoubt, DoubtKind},
     policy::{
         Peer, Plan, Policy, Port, Protocol, Role, Roles, Terms,
         narrow::{NamedPeer, Process, ProcessBy},
     },
+    proof::{CutDoubt, DoubtKind},
 };
 
 /// A question to a target.

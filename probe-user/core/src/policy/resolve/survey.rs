@@ -11,9 +11,8 @@ use super::{Found, Lookup, further::is_link_local};
 use crate::{
     at_once,
     cluster::{Inventory, Node, Target},
-    cut::{CutDoubt, CutId, Lapse},
-    events::Unenforced,
     policy::{Plan, Policy, Roles},
+    proof::CutDoubt,
 };
 
 /// What the machines of a cluster said about their addresses before a cut.
@@ -81,19 +80,15 @@ impl AddressSurvey {
         survey
     }
 
-    /// Asks the peers for their addresses again. Returns a lapse for each node whose rules miss a new one.
-    pub fn lapses(
-        &self,
-        cut: &CutId,
-        ask: impl Fn(&Node) -> Vec<Found> + Sync,
-    ) -> BTreeMap<String, Unenforced> {
+    /// Asks the peers for their addresses again. Returns each node whose rules miss a new one.
+    pub fn outdated_nodes(&self, ask: impl Fn(&Node) -> Vec<Found> + Sync) -> BTreeSet<String> {
         let hosts: BTreeMap<&Target, &Node> =
             self.peers.iter().map(|peer| (&peer.machine.transport, &peer.machine)).collect();
         let answers = at_once(hosts, |(host, machine)| {
             (host, ask(machine).into_iter().flat_map(|found| found.addresses).collect())
         });
         let answers: BTreeMap<_, Vec<IpAddr>> = answers.into_iter().collect();
-        let mut lapses = BTreeMap::new();
+        let mut outdated = BTreeSet::new();
         for CutPeer { node, machine, prefixes, has_all_addresses } in &self.peers {
             let held = &answers[&machine.transport];
             let has_moved = !held.contains(&machine.address);
@@ -103,9 +98,9 @@ impl AddressSurvey {
                     && !prefixes.iter().any(|prefix| prefix.contains(address))
             };
             if held.iter().any(escapes) {
-                lapses.insert(node.clone(), Unenforced::new(cut, "", Lapse::Outdated));
+                outdated.insert(node.clone());
             }
         }
-        lapses
+        outdated
     }
 }

@@ -10,8 +10,10 @@ use ipnet::IpNet;
 use super::{RuleTarget, Targets, port_numbers, prefixes_of};
 use crate::{
     cluster::{Inventory, Node},
-    policy::{Member, Peer, Plan, Policy, Port, PortRange, Role, Roles, Rule, Terms, Topology},
-    traffic::{CLIENT_PORTS, EntryKey, WrittenEntry, WrittenRule, names_ports},
+    policy::{
+        CLIENT_PORTS, EntryKey, Member, Peer, Plan, Policy, Port, PortRange, Role, Roles, Rule, Terms,
+        Topology, WrittenEntry, WrittenRule, names_ports,
+    },
 };
 
 impl Policy {

@@ -215,7 +215,7 @@ fn a_probe_that_a_firewall_may_have_stopped_shows_no_leak() {
 #[test]
 fn nothing_confirms_an_edge_with_a_way_around_it() {
     let mut open = edge(ProbeMet::Silence);
-    crate::cut::DoubtKind::OpenAddresses.saying("pg2 also has fd00::2").note_in([&mut open]);
+    crate::proof::DoubtKind::OpenAddresses.saying("pg2 also has fd00::2").note_in([&mut open]);
     for probes in [vec![probe(ProbeMet::Silence, 1, 1)], Vec::new()] {
         let (verdict, why) = one(&open, &probes, 1);
         assert_eq!(verdict, EdgeVerdict::NoTraffic, "{why}");

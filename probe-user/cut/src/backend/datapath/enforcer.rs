@@ -18,17 +18,16 @@ use super::{
 use crate::backend::{
     BackendOptions, Capabilities, Cleared, CutError, CutNamespace, Enforcer, Held, HostId, Interface, Meter,
     NamespaceLock, POD_PRIVILEGE_FIX, PreparedNode, RevertScope, Stamp, check_ebpf_privilege,
-    choice::choose_among, interfaces, links::Links, missing_for_ebpf, traffic::with_probes,
-    warnings::warn_once,
+    choice::choose_among, interfaces, links::Links, traffic::with_probes, warnings::warn_once,
 };
-use netsplit_host::pod::is_in_pod;
+use netsplit_host::{missing_for_ebpf, pod::is_in_pod};
 use netsplit_model::{
     causes::in_a_line,
     clock::BootInstant,
     cluster::Target,
-    cut::{Backend, BackendChoice, CutId, CutStatus, DoubtKind, InForce, UnsupportedRule},
-    events::EdgeProbe,
+    cut::{Backend, BackendChoice, CutId, CutStatus, InForce, UnsupportedRule},
     policy::{NodePlan, PlannedRule},
+    proof::{DoubtKind, EdgeProbe},
     traffic::CutTraffic,
 };
 

@@ -9,9 +9,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
     cut::{Backend, CutId, CutStatus, HookStatus, RuleStatus},
-    events::EdgeProbe,
     policy::PlannedRule,
-    proof::{PlannedEdge, edges_enforced},
+    proof::{EdgeProbe, PlannedEdge, edges_enforced},
 };
 
 /// The programs and qdiscs that are attached in a namespace. This list is written right after each change. So if

@@ -1,4 +1,7 @@
-use netsplit_model::policy::{Narrowing, SparedInterfaces, narrow::Forwarded};
+use netsplit_model::policy::{
+    SparedInterfaces,
+    narrow::{Forwarded, Narrowing},
+};
 
 use super::*;
 

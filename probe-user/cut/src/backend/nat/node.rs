@@ -14,8 +14,8 @@ use crate::backend::{
 };
 use netsplit_host::within;
 use netsplit_model::{
-    cut::{CutDoubt, DoubtKind},
     policy::{NodePlan, PlannedRule},
+    proof::{CutDoubt, DoubtKind},
 };
 
 /// The most detours of a rule that netsplit names.

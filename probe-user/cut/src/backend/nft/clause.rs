@@ -16,7 +16,7 @@ use super::{
     shared::{TO_DROP, reject_chain},
 };
 use crate::backend::datapath::RuleRecord;
-use netsplit_model::policy::{Action, Flows, Narrowing, PlannedRule, PortRange, Protocol};
+use netsplit_model::policy::{Action, Flows, PlannedRule, PortRange, Protocol, narrow::Narrowing};
 
 /// Returns the clauses of a rule at a place of a hook. `sets` is the beginning of the names of the rule's sets.
 pub(super) fn clauses(

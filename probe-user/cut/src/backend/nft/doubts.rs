@@ -7,8 +7,8 @@ use super::{
 use crate::backend::links::Links;
 use netsplit_host::within;
 use netsplit_model::{
-    cut::{CutDoubt, DoubtKind},
     policy::{Direction, NodePlan, PlannedRule},
+    proof::{CutDoubt, DoubtKind},
 };
 
 /// Returns a doubt for each rule that nft enforces otherwise than it says. A node that cannot be read has none.

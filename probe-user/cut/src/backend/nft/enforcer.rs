@@ -33,8 +33,8 @@ use netsplit_model::{
     clock::BootInstant,
     cluster::Target,
     cut::{Backend, BackendChoice, CutId, CutStatus, UnsupportedRule},
-    events::EdgeProbe,
     policy::{NodePlan, PlannedRule},
+    proof::EdgeProbe,
     traffic::CutTraffic,
 };
 

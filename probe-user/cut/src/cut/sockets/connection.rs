@@ -7,7 +7,8 @@ use std::{
 
 use probe_ebpf::abi::{Carries, Way};
 
-use super::super::{CutError, protect};
+use super::super::protect;
+use crate::backend::CutError;
 use netsplit_model::{
     policy::NodePlan,
     tables::{PacketContext, PacketQuery, Tables},

@@ -18,7 +18,7 @@ mod tests;
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
-use super::CutError;
+use crate::backend::CutError;
 use connection::{Closers, Connection};
 pub use diag::SocketError;
 use diag::{Diag, TcpSocket};

@@ -101,7 +101,7 @@ fn a_socket_is_closed_by_the_rule_that_stops_its_packets() {
 fn the_rule_that_decides_the_packets_also_decides_about_the_socket() {
     let silent = PlannedRule { close_sockets: false, ..closing() };
     let leaving = PlannedRule { direction: Direction::Out, ..closing() };
-    let lossy = netsplit_model::policy::Narrowing::with(|it| {
+    let lossy = netsplit_model::policy::narrow::Narrowing::with(|it| {
         it.probability = serde_json::from_value(serde_json::json!(0.5)).unwrap();
     });
     let lossy = PlannedRule { narrowing: lossy, ..silent.clone() };

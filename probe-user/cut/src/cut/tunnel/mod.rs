@@ -13,8 +13,8 @@ use crate::backend::{CutError, warnings::warn_once};
 use netsplit_host::within;
 use netsplit_model::{
     cluster::Protected,
-    cut::DoubtKind,
-    policy::{Direction, Narrowing, NodePlan, PlannedRule, PortRange, Protocol},
+    policy::{Direction, NodePlan, PlannedRule, PortRange, Protocol, narrow::Narrowing},
+    proof::DoubtKind,
 };
 use network::{Network, Tunnel};
 use outer::Outer;

@@ -29,9 +29,9 @@ use netsplit_model::{
     accept::TimeLimit,
     causes::Failure,
     cluster::{Client, Inventory, Login, Target},
-    events::{ClusterView, Event, ProbeMet},
+    events::{ClusterView, Event},
     lock,
-    proof::EdgeVerdict,
+    proof::{EdgeVerdict, ProbeMet},
 };
 use netsplit_record::{TransitionKind, ZeroFrom};
 use netsplit_scenario::Scenario;

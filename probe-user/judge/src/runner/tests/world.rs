@@ -14,19 +14,21 @@ use std::{
 
 use super::super::Connect;
 use netsplit_agent::Local;
-use netsplit_model::agent::CutNodes;
 use netsplit_model::{
-    agent::{ActionOutcome, Agent, Answer, HostFacts, PutBack, RefusalReason, Refused, Request, StopCheck},
+    agent::{
+        ActionOutcome, Agent, Answer, CutNodes, HostFacts, PutBack, RefusalReason, Refused, Request,
+        StopCheck,
+    },
     clock::BootInstant,
     cluster::{Inventory, PodAddresses, Target},
     cut::{self, Backend, Cut, CutId, CutStatus, RuleStatus},
     events::{
-        Answered, ClientWrite, ClusterView, EdgeProbe, Event, EventSink, HitSummary, Inside, InsideState,
-        LeaderKey, MemberList, OfKind, PodState, ProbeMet, Reverted, RowsFound, Source, WriteOutcome,
+        Answered, ClientWrite, ClusterView, Event, EventSink, HitSummary, Inside, InsideState, LeaderKey,
+        MemberList, OfKind, PodState, Reverted, RowsFound, Source, WriteOutcome,
     },
     lock,
     policy::{Action, NodePlan, PlannedRule},
-    proof::PlannedEdge,
+    proof::{EdgeProbe, PlannedEdge, ProbeMet},
 };
 
 /// A simulated cluster that loses its leader as soon as a cut is hit.

@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 
 use super::{findings::Findings, recorded::RecordedRun};
 use netsplit_model::{
-    cluster::Target,
+    cluster::{Host, HostRuns, Target},
     events::{
-        AppPlan, AppRounds, CutLinks, EtcdState, Event, FaultEnded, HeldAddresses, Host, HostRuns, Hosts,
-        InSite, LastingFault, OfKind, PathUse, PoolerState, ProxyView, ServerState, StoreMember,
+        AppPlan, AppRounds, CutLinks, EtcdState, Event, FaultEnded, HeldAddresses, Hosts, InSite,
+        LastingFault, OfKind, PathUse, PoolerState, ProxyView, ServerState, StoreMember,
     },
     system::SystemKind,
 };

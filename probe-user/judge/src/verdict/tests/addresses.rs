@@ -5,7 +5,8 @@ use super::{
     takeover::{routed, said},
 };
 use netsplit_model::{
-    clients::{APP, Patience},
+    clients::APP,
+    document::Patience,
     events::{Applied, CutLinks, EventKind, HeldAddresses, Hosts, NeededPath, PathUse::ProxyWrites, Source},
     policy::Action,
 };

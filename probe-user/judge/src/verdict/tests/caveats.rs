@@ -6,9 +6,9 @@ use super::systems::{COMMANDS, cluster, scenario};
 use crate::verdict::{RunResult, RunVerdict, not_checked::NotChecked};
 use netsplit_model::{
     consequence::Consequence::{Invalid, Note, Unknown},
-    cut::DoubtKind,
     events::{RowsTwice, Source},
-    traffic::EntryKey,
+    policy::EntryKey,
+    proof::DoubtKind,
 };
 use netsplit_record::{EntryName, RuleName, Warning, story::Story};
 use netsplit_scenario::PreparedScenario;

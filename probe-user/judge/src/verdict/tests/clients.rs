@@ -4,12 +4,14 @@ use crate::verdict::{
     RunResult, RunVerdict,
     figures::{harms, lost_elsewhere},
 };
-use netsplit_model::cluster::{LabFacts, Target};
-use netsplit_model::cut::DoubtKind;
-use netsplit_model::events::{
-    Checkpoint, ClientRead, DoubtedCut, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses,
-    Host, HostRuns, Hosts, LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble,
-    WalPosition, Watched,
+use netsplit_model::{
+    cluster::{Host, HostRuns, LabFacts, Target},
+    events::{
+        Checkpoint, ClientRead, DoubtedCut, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses,
+        Hosts, LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition,
+        Watched,
+    },
+    proof::DoubtKind,
 };
 use netsplit_record::{
     Accepted, ClientResult, Warning,

@@ -3,10 +3,10 @@
 use super::causes::{result, stopped};
 use netsplit_model::{
     clients::Session,
-    cluster::{Server, Target},
+    cluster::{Host, HostRuns, Server, Target},
     events::{
-        ClientWrite, EndedBy, EtcdState, EventKind, FailedEndpoints, FaultEnded, Host, HostRuns, Hosts,
-        LastingFault, NameLookUp, PoolerState, Source, WriteOutcome,
+        ClientWrite, EndedBy, EtcdState, EventKind, FailedEndpoints, FaultEnded, Hosts, LastingFault,
+        NameLookUp, PoolerState, Source, WriteOutcome,
     },
 };
 use netsplit_record::story::{Story, boot};

@@ -2,9 +2,10 @@
 
 use crate::verdict::{RunResult, RunVerdict, figures::stranded_places};
 use netsplit_model::{
-    clients::{ClientPlan, Counts, Does, OnTimeout, Patience, Session},
-    cluster::Target,
-    events::{CutLink, CutLinks, GapCause, Host, HostRuns, Hosts, Observation, Source, Watched},
+    clients::{ClientPlan, Counts, Does, OnTimeout, Session},
+    cluster::{Host, HostRuns, Target},
+    document::Patience,
+    events::{CutLink, CutLinks, GapCause, Hosts, Observation, Source, Watched},
     policy::Action,
 };
 use netsplit_record::{Accepted, story::Story};

@@ -10,12 +10,13 @@ use crate::{
 };
 use PathUse::{Peer, ProxyWrites, Replication, RestApi, Store, StorePeer};
 use netsplit_model::{
-    clients::{APP, NEW_CONNECTIONS, Patience},
-    cluster::{Server, Target, Timings},
+    clients::{APP, NEW_CONNECTIONS},
+    cluster::{Host, HostRuns, Server, Target, Timings},
+    document::Patience,
     events::{
-        Acted, Configured, CutLink, CutLinks, EndedBy, EtcdState, FaultEnded, Host, HostRuns, Hosts,
-        LastingFault, NeededPath, NodeRole, Observation, PathUse, Reverted, ShutdownWait, Source, Standbys,
-        StepMark, Stopping, Streaming, SynchronousStandbys, Writable,
+        Acted, Configured, CutLink, CutLinks, EndedBy, EtcdState, FaultEnded, Hosts, LastingFault,
+        NeededPath, NodeRole, Observation, PathUse, Reverted, ShutdownWait, Source, Standbys, StepMark,
+        Stopping, Streaming, SynchronousStandbys, Writable,
     },
     policy::Action,
 };

@@ -5,8 +5,8 @@ use std::{io, net::SocketAddr, time::Duration};
 use super::{PostgresLogin, Server};
 use netsplit_host::{address_now, lookup_host, with_addresses_now};
 use netsplit_model::{
-    clients::Patience,
     cluster::Node,
+    document::Patience,
     libpq::{Host, SessionKind, Settings},
 };
 

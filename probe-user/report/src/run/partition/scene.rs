@@ -6,8 +6,9 @@ use crate::{Tone, text::grouped};
 use netsplit_judge::record::{ActionDone, History, Layout, Outage, Place, WRITE_PAUSE, Zero};
 use netsplit_model::{
     clock::{BootInstant, in_seconds},
+    cluster::{Host, HostRuns},
     document::in_a_row,
-    events::{CutLink, Host, HostRuns, StepEffect},
+    events::{CutLink, StepEffect},
 };
 
 /// The most pairs of machines that a line names.

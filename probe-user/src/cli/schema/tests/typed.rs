@@ -7,8 +7,7 @@ use toml::{Table, Value};
 
 use netsplit_judge::scenario::Expression;
 use netsplit_model::{
-    clients::Patience,
-    document::{LARGEST_FILE, LONGEST_SPAN, MOST_TABLES},
+    document::{LARGEST_FILE, LONGEST_SPAN, MOST_TABLES, Patience},
     policy::{self, Delay},
 };
 use probe_ebpf::abi::{MAX_CLASSES, MAX_NARROWED, MAX_PEERS, MAX_RULES};

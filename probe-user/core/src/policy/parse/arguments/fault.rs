@@ -4,7 +4,10 @@ use super::{
     super::{rule, term::Term},
     RuleOptions,
 };
-use crate::policy::{Action, Delay, Exceptions, Narrowing, narrow::Probability};
+use crate::policy::{
+    Action, Delay, Exceptions,
+    narrow::{Narrowing, Probability},
+};
 use netsplit_text::document::{self, Rejected};
 
 /// The part of a rule that does not name its traffic.

@@ -20,8 +20,8 @@ use crate::{
 };
 use netsplit_host::block_on;
 use netsplit_model::{
-    clients::Patience,
     cluster::{Inventory, Node, Target, Timings},
+    document::Patience,
     libpq::SessionKind,
 };
 

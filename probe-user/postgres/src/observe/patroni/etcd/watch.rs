@@ -272,7 +272,8 @@ mod tests {
     use crate::observe::{fakes, patroni::etcd::gateways};
     use netsplit_model::{
         cluster::{EtcdEndpoints, Node, Target, Timings},
-        events::{Event, UNSEEN_LEADER},
+        events::Event,
+        secrets::UNSEEN_LEADER,
     };
 
     // The leader key of the scope `lab`, and `pg1`, `pg2` in base64.

@@ -28,11 +28,8 @@ use futures_util::future::{LocalBoxFuture, join_all};
 use crate::access::{Access, user_in};
 use attempt::Late;
 use netsplit_model::{
-    agent::Watching,
-    clients::{
-        APP, ClientOrder, ClientsOrder, Counts, Does, NEW_CONNECTIONS, OnTimeout, PATIENT, READER, Route,
-        Session,
-    },
+    agent::{ClientsOrder, Watching},
+    clients::{APP, ClientOrder, Counts, Does, NEW_CONNECTIONS, OnTimeout, PATIENT, READER, Route, Session},
     cluster::{Inventory, Target},
     events::{ClientReady, Source},
 };

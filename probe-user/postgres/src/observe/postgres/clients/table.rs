@@ -8,7 +8,7 @@ use postgres_protocol::escape::escape_literal;
 use tokio_postgres::{SimpleQueryRow, error::SqlState};
 
 use crate::observe::postgres::session::{PostgresSession, StatementError};
-use netsplit_model::{clients::Patience, clock::BootInstant, events::Rows};
+use netsplit_model::{clock::BootInstant, document::Patience, events::Rows};
 
 /// The schema of all tables that netsplit makes.
 pub(super) const SCHEMA: &str = "netsplit";

@@ -11,8 +11,8 @@ use crate::{
     postmaster,
 };
 use netsplit_model::{
-    clients::Patience,
     cluster::Node,
+    document::Patience,
     events::{Source, Trouble},
     libpq::SessionKind,
 };

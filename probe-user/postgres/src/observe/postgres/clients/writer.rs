@@ -23,8 +23,9 @@ use super::{
 };
 use crate::observe::postgres::session::{PostgresSession, StatementError};
 use netsplit_model::{
-    clients::{DEPENDENTS, Does, Patience, Session},
+    clients::{DEPENDENTS, Does, Session},
     clock::BootInstant,
+    document::Patience,
     events::{ClientReady, ClientWrite, LastWrite, NameLookUp, Source, WalPosition, WriteOutcome},
 };
 use netsplit_observe::{Client, Operations, StopSignal, limit, milliseconds, timeout, unless_stopped, work};

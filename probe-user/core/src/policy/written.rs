@@ -5,10 +5,7 @@ use probe_ebpf::traffic::PortSides;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    events::{NeededPath, PathUse, Payload},
-    policy::{PlannedRule, PortRange},
-};
+use crate::policy::{PlannedRule, PortRange};
 
 /// The kernel's default range for a client's own port (`ip(7)`, `ip_local_port_range`).
 pub(crate) const CLIENT_PORTS: PortRange = PortRange { first: 32_768, last: 60_999 };
@@ -42,13 +39,6 @@ pub struct WrittenCut {
     pub cut: String,
     /// Its rules, and then its topologies.
     pub rules: Vec<WrittenRule>,
-}
-
-impl Payload for WrittenCut {
-    fn in_words(&self) -> String {
-        let entries: usize = self.rules.iter().map(|rule| rule.entries.len()).sum();
-        format!("cut {} names {entries} ports and peers", self.cut)
-    }
 }
 
 /// A rule or a topology, with the ports and peers that it names.
@@ -125,38 +115,16 @@ impl WrittenEntry {
         }
     }
 
-    pub(crate) fn is_port(&self) -> bool {
+    pub fn is_port(&self) -> bool {
         matches!(self.key, EntryKey::Ports | EntryKey::PeerPorts)
     }
 
     /// Returns whether two entries have the same word, or one has a word for the other's numbers.
-    pub(crate) fn is_same_port(&self, other: &Self) -> bool {
+    pub fn is_same_port(&self, other: &Self) -> bool {
         self.written == other.written || self.ports == other.ports
     }
 
     pub fn has_port(&self, port: u16) -> bool {
         self.ports.iter().any(|range| (range.first..=range.last).contains(&port))
-    }
-}
-
-impl WrittenRule {
-    /// Marks the ports that its nodes use in another role. `paths` has the connections that the cluster needs under any leader.
-    pub fn mark_other_roles(&mut self, paths: &[NeededPath], leader: Option<&str>) {
-        let Some(leader) = leader else { return };
-        let has_leader = self.nodes.iter().any(|node| node == leader);
-        for entry in &mut self.entries {
-            entry.is_of_another_role = paths.iter().filter(|path| entry.has_port(path.port)).any(|path| {
-                match (entry.key, path.used_for) {
-                    (
-                        EntryKey::Ports,
-                        PathUse::Replication | PathUse::ProxyWrites | PathUse::Clients | PathUse::Peer,
-                    ) => !has_leader && self.nodes.contains(&path.to),
-                    (EntryKey::PeerPorts, PathUse::Replication | PathUse::Peer) => self.nodes == [leader],
-                    // Only a candidate in the leader race asks the others, and a leader in failsafe mode.
-                    (EntryKey::PeerPorts, PathUse::RestApi) => self.nodes.contains(&path.from),
-                    _ => false,
-                }
-            });
-        }
     }
 }

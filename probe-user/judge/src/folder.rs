@@ -6,8 +6,8 @@ use std::{
 };
 
 use crate::{
+    rebuild::{FIRST_RESULT, INVENTORY, RESULT},
     recorder::EVENTS_FILE,
-    verdict::{FIRST_RESULT, INVENTORY, RESULT},
 };
 use netsplit_model::private::Owner;
 use netsplit_scenario::SCENARIO;

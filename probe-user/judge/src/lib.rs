@@ -16,11 +16,13 @@ pub mod migration;
 mod patroni;
 #[cfg(test)]
 mod purity;
-mod rebuild;
+pub mod rebuild;
 pub mod recorder;
 pub mod runner;
 pub mod suite;
 mod system;
+#[cfg(test)]
+mod tests_of_verbs;
 mod trial_scenario;
 pub mod verdict;
 

@@ -4,9 +4,7 @@ use crate::{
     compare::{Factor, Measure, OF_POSTGRES, VariantError},
     system::{Judged, Versions},
 };
-use netsplit_causes::Explained;
 use netsplit_model::cluster::{Inventory, Setup};
-use netsplit_patroni::PATRONI;
 use netsplit_record::View;
 
 pub(crate) struct Postgres;
@@ -35,10 +33,6 @@ impl Judged for Patroni {
     /// What is known of a lab follows from its options.
     fn setup(&self, cluster: &Inventory) -> Setup {
         if cluster.lab.is_some() { cluster.patroni.clone() } else { cluster.setup() }
-    }
-
-    fn explained(&self) -> &'static dyn Explained {
-        PATRONI
     }
 
     fn check_factor(&self, _: &Factor, _: &Inventory) -> Result<(), VariantError> {

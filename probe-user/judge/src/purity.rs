@@ -121,7 +121,7 @@ fn add_sources(folder: &Path, files: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).expect("a folder") {
         let path = entry.expect("a file").path();
         let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-        if ["tests", "made_up", "purity"].contains(&&*stem) || stem.starts_with("story") {
+        if ["made_up", "purity"].contains(&&*stem) || stem.starts_with("tests") || stem.starts_with("story") {
             continue;
         }
         if path.is_dir() {

@@ -6,7 +6,6 @@ use crate::{
     compare::{Factor, Measure, VariantError, check_described_factor},
     patroni::{Patroni, Postgres},
 };
-use netsplit_causes::{BY_ROLES, Explained};
 use netsplit_model::{
     cluster::{Inventory, Setup},
     system::SystemKind,
@@ -39,10 +38,6 @@ pub(crate) trait Judged {
     /// Returns the settings that a record keeps.
     fn setup(&self, cluster: &Inventory) -> Setup {
         Setup { haproxy: cluster.haproxy.as_ref().map(|_| true), ..Setup::default() }
-    }
-
-    fn explained(&self) -> &'static dyn Explained {
-        BY_ROLES
     }
 
     /// Returns the numbers that comparisons have only for this kind.

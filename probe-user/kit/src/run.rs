@@ -4,8 +4,9 @@ use std::path::Path;
 
 use crate::Error;
 use netsplit_judge::{
+    rebuild::rebuild,
     record,
-    verdict::{RunResult, RunVerdict, rebuild},
+    verdict::{RunResult, RunVerdict},
 };
 
 /// A run that `netsplit run` has recorded. It needs the feature `runs`.

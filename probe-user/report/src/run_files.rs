@@ -9,7 +9,10 @@ use crate::{
     run::document,
     written::{is_writable, write_files},
 };
-use netsplit_judge::verdict::{FIRST_RESULT, RESULT, RunResult, rebuild};
+use netsplit_judge::{
+    rebuild::{FIRST_RESULT, RESULT, rebuild},
+    verdict::RunResult,
+};
 use netsplit_model::events::Event;
 
 /// Writes every report of a run into its directory.

@@ -13,8 +13,9 @@ use crate::{
 };
 use netsplit_judge::{
     causes::{Advice, Cause, HarmKind, LineKind, Phase, Quote, Reason, ReasonLine, Subject},
+    rebuild::FIRST_RESULT,
     record::{Accepted, Warning},
-    verdict::{FIRST_RESULT, RunResult, RunVerdict, figures::accepted_because},
+    verdict::{RunResult, RunVerdict, figures::accepted_because},
 };
 
 /// A shorter pause of writes is not divided.

@@ -17,7 +17,7 @@ use netsplit_judge::{
     against::{Side, changes},
     folder::ResultKind,
     migration::{of_stored_hunt, of_stored_map, revision_of_map},
-    verdict::rebuild,
+    rebuild::rebuild,
 };
 use netsplit_model::{
     consequence::Consequence,

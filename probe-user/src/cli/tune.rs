@@ -32,16 +32,21 @@ use crate::{
     twin::Twin,
     words::listed,
 };
-use netsplit_judge::folder::{CONFIRMATION, ResultKind};
 use netsplit_judge::{
     compare,
+    folder::{CONFIRMATION, ResultKind},
     journal::{self, Journal},
     migration::{of_stored_tuning, revision_of_comparisons},
-    verdict::{FIRST_RESULT, RESULT},
+    rebuild::{FIRST_RESULT, RESULT},
 };
 use netsplit_lab::{Lab, LabError, LabName, Options, Setting, Settings};
-use netsplit_model::cluster::{Inventory, LabFacts, lab_setting};
-use netsplit_model::{accept::CountLimit, events::Revision, private::Owner, shell};
+use netsplit_model::{
+    accept::CountLimit,
+    cluster::{Inventory, LabFacts, lab_setting},
+    events::Revision,
+    private::Owner,
+    shell,
+};
 use rounds::Rounds;
 
 const MOST_LABS: u32 = 16;

@@ -190,7 +190,7 @@ because = "These are the goals of the tuning."
 ///
 /// With `leaders_together`, it cuts etcd's leader and demands a new primary. So it cannot pass if the leaders are apart.
 pub(crate) fn confirmation(goal: &Goal, leaders_together: bool, more_ssh_ports: &[u16]) -> String {
-    let ssh = crate::words::listed([22].iter().chain(more_ssh_ports), ", ");
+    let ssh = [22].iter().chain(more_ssh_ports).map(u16::to_string).collect::<Vec<_>>().join(", ");
     let lost = if goal.no_lost_writes { "0" } else { "\"any\"" };
     let outage_ms = (goal.outage_s * 1000.0).max(1.0);
     let patience_s = goal.outage_s + 30.0;

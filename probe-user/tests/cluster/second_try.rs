@@ -115,7 +115,7 @@ fn longest_stall(run: &RunResult) -> Option<f64> {
 
 mod tests {
     use RunVerdict::{Error, Fail, Invalid, NotAcceptable, Pass, Unknown};
-    use netsplit_judge::verdict::rebuild;
+    use netsplit_judge::rebuild::rebuild;
     use serde_json::json;
 
     use super::*;

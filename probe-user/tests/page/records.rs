@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use netsplit_judge::verdict::{RunVerdict, rebuild};
+use netsplit_judge::{rebuild::rebuild, verdict::RunVerdict};
 use netsplit_report::{suite, write};
 use serde_json::{Value, json};
 use tempfile::TempDir;

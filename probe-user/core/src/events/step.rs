@@ -79,6 +79,9 @@ pub struct Revision {
 
 impl Revision {
     pub const CURRENT: Self = Self { number: 3 };
+
+    /// The number of the first revision with today's defaults.
+    pub const STRICT_DEFAULTS: u32 = 3;
 }
 
 impl Payload for Revision {}

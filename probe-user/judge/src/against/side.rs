@@ -9,11 +9,13 @@ use std::{
 use super::{Noise, settings};
 use crate::{
     journal::JournalError,
+    rebuild::{RebuildError, name, rebuild},
     recorder::EVENTS_FILE,
     suite::{JOURNAL, SuiteJournalEntry, SuiteResult, SuiteVerdict, judge, read_journal},
-    verdict::{RebuildError, RunResult, SCENARIO, name, rebuild},
+    verdict::RunResult,
 };
 use netsplit_model::events::Event;
+use netsplit_scenario::SCENARIO;
 
 #[derive(Debug, thiserror::Error, miette::Diagnostic)]
 pub enum AgainstError {

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     crew::{ClusterPool, Crew, CrewListener, CrewNotice, GoOn, Job},
     journal::{Journal, JournalError},
-    verdict::name,
+    rebuild::name,
 };
 
 /// Runs a comparison into a new directory. Each pool makes one run at a time. The variants are in the order of the settings' `cells`.

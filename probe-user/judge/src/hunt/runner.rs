@@ -21,7 +21,8 @@ use crate::{
     },
     journal::{Journal, JournalError},
     migration::with_topologies_of,
-    verdict::{Criterion, RunResult, name},
+    rebuild::name,
+    verdict::{Criterion, RunResult},
 };
 use netsplit_model::{
     cluster::{Inventory, healing_patience},

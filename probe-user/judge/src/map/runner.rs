@@ -26,7 +26,7 @@ use crate::{
     },
     hunt::{Refusal, check_sight},
     journal::{Journal, JournalError},
-    verdict::name,
+    rebuild::name,
 };
 use netsplit_model::{
     agent::Connection,

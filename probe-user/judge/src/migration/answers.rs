@@ -1,16 +1,16 @@
 //! The answers of stored maps, hunts and tunings. Each keeps the exit code of the command that last worked on it.
 //!
-//! Before [`STRICT_DEFAULTS`], only harm gave 1, and only the lack of any result gave 3.
+//! Before [`Revision::STRICT_DEFAULTS`], only harm gave 1, and only the lack of any result gave 3.
 
-use super::STRICT_DEFAULTS;
 use crate::{
     hunt::{HuntJournalEntry, HuntResult},
     map::{MapFinding, MapResult},
 };
 use netsplit_model::consequence::Consequence;
+use netsplit_model::events::Revision;
 
 pub fn of_stored_map(result: &MapResult, revision: u32) -> Consequence {
-    if revision >= STRICT_DEFAULTS {
+    if revision >= Revision::STRICT_DEFAULTS {
         return result.consequence();
     }
     let mut findings = result.findings();
@@ -23,7 +23,7 @@ pub fn of_stored_hunt(result: &HuntResult, journal: &[HuntJournalEntry]) -> Cons
         HuntJournalEntry::Begun { revision, .. } => Some(*revision),
         _ => None,
     });
-    if revision >= Some(STRICT_DEFAULTS) {
+    if revision >= Some(Revision::STRICT_DEFAULTS) {
         return result.consequence();
     }
     HuntResult { errors: 0, ..result.clone() }.consequence()
@@ -31,7 +31,7 @@ pub fn of_stored_hunt(result: &HuntResult, journal: &[HuntJournalEntry]) -> Cons
 
 /// `of_today` is the answer of a new tuning with the same runs. Settings that were found counted for each kind of store.
 pub fn of_stored_tuning(revision: u32, has_found_settings: bool, of_today: Consequence) -> Consequence {
-    if revision < STRICT_DEFAULTS && has_found_settings { Consequence::Note } else { of_today }
+    if revision < Revision::STRICT_DEFAULTS && has_found_settings { Consequence::Note } else { of_today }
 }
 
 #[cfg(test)]
@@ -41,7 +41,8 @@ mod tests {
 
     #[test]
     fn a_run_without_an_outcome_leaves_only_a_new_hunt_unknown() {
-        for (number, expected) in [(0, Consequence::Note), (STRICT_DEFAULTS, Consequence::Unknown)] {
+        for (number, expected) in [(0, Consequence::Note), (Revision::STRICT_DEFAULTS, Consequence::Unknown)]
+        {
             let mut journal = sample();
             let HuntJournalEntry::Begun { revision, .. } = &mut journal[0] else { panic!("{journal:?}") };
             *revision = number;
@@ -53,7 +54,7 @@ mod tests {
     #[test]
     fn an_old_tuning_with_another_store_keeps_its_settings() {
         use Consequence::{Note, Unknown};
-        let answers = [(0, true), (0, false), (STRICT_DEFAULTS, true)];
+        let answers = [(0, true), (0, false), (Revision::STRICT_DEFAULTS, true)];
         assert_eq!(
             answers.map(|(revision, has_found)| of_stored_tuning(revision, has_found, Unknown)),
             [Note, Unknown, Unknown]

@@ -1,7 +1,6 @@
-//! The one place that knows how older records differ from today's. A stored run keeps the defaults under which it ran.
+//! How older results differ from today's. `verdict/defaults.rs` has the old defaults of a single run.
 //!
-//! A record has the limits of its files as they were merged then, and its cuts as they were enforced. So the old order of limits needs no
-//! code, and only a hunt needs the old meaning of topologies.
+//! A record has its cuts as they were enforced. So only a hunt needs the old meaning of topologies.
 
 mod answers;
 mod iptables;
@@ -12,55 +11,3 @@ pub use answers::{of_stored_hunt, of_stored_map, of_stored_tuning};
 pub(crate) use iptables::without_lines_of_iptables;
 pub use revisions::{revision_of_comparisons, revision_of_map};
 pub(crate) use topologies::with_topologies_of;
-
-use netsplit_model::{
-    accept::{Accept, Any, CountLimit, TimeLimit},
-    events::{Environment, Event, Revision},
-    system::SystemFacts,
-};
-use netsplit_scenario::Scenario;
-
-/// The first revision with today's defaults.
-const STRICT_DEFAULTS: u32 = 3;
-
-const ANY_NUMBER: CountLimit = CountLimit::Any(Any::Any);
-
-/// What held for a run unless its files said otherwise.
-pub(crate) struct Defaults {
-    /// Whether it has today's default limits, and its warnings and what it has not checked have their consequences.
-    pub(crate) are_strict: bool,
-}
-
-impl Defaults {
-    pub(crate) fn of(ordered: &[&Event]) -> Self {
-        let revision = ordered.iter().find_map(|event| event.after::<Revision>());
-        Self { are_strict: revision.is_some_and(|revision| revision.number >= STRICT_DEFAULTS) }
-    }
-
-    /// Returns the limits of a run, with each default that differs from today's. The oldest records have only those of their scenario.
-    pub(crate) fn limits(&self, scenario: &Scenario, environment: Option<&Environment>) -> Accept {
-        let recorded = environment.and_then(|environment| environment.accept.as_ref());
-        let mut limits = recorded.unwrap_or(&scenario.accept).clone();
-        if !self.are_strict {
-            add_lenient_limits(&mut limits, environment.and_then(|environment| environment.system.as_ref()));
-        }
-        limits
-    }
-}
-
-/// Adds the defaults of the revisions before [`STRICT_DEFAULTS`].
-fn add_lenient_limits(limits: &mut Accept, system: Option<&SystemFacts>) {
-    limits.lost_writes_anywhere.get_or_insert(ANY_NUMBER);
-    limits.stored_twice.get_or_insert(ANY_NUMBER);
-    limits.lost_slots.get_or_insert(ANY_NUMBER);
-    // What netsplit could not measure had no limit.
-    if system.and_then(SystemFacts::why_unread).is_some() {
-        limits.lost_writes.get_or_insert(ANY_NUMBER);
-    }
-    if system.and_then(SystemFacts::why_not_seen_writable).is_some() {
-        limits.split_brain.get_or_insert(TimeLimit::Any);
-    }
-    if limits.split_brain == Some(TimeLimit::Any) {
-        limits.diverged.get_or_insert(ANY_NUMBER);
-    }
-}

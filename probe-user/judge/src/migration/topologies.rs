@@ -4,11 +4,11 @@
 
 use toml_edit::{ArrayOfTables, DocumentMut, Item, value};
 
-use super::STRICT_DEFAULTS;
+use netsplit_model::events::Revision;
 
 /// Returns a hunt's scenario so that it cuts what it did in this revision. Before, a topology had only the addresses in the inventory.
 pub(crate) fn with_topologies_of(revision: u32, scenario: String) -> String {
-    if revision >= STRICT_DEFAULTS {
+    if revision >= Revision::STRICT_DEFAULTS {
         return scenario;
     }
     let Ok(mut file) = scenario.parse::<DocumentMut>() else { return scenario };
@@ -31,6 +31,6 @@ mod tests {
         let rule = "[[step]]\n[[step.rule]]\nnode = 'a'\n\n";
         let scenario = format!("{rule}# Why.\n[[step]]\n[[step.topology]]\nkind = 'ring'\n");
         assert_eq!(with_topologies_of(0, scenario.clone()), format!("{scenario}all_addresses = false\n"));
-        assert_eq!(with_topologies_of(STRICT_DEFAULTS, scenario.clone()), scenario);
+        assert_eq!(with_topologies_of(Revision::STRICT_DEFAULTS, scenario.clone()), scenario);
     }
 }

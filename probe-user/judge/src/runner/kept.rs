@@ -6,18 +6,14 @@ use super::{
     RunError,
     logs::{Logs, OutputFilter, Searched},
 };
-use crate::{
-    folder::ResultKind,
-    recorder::Recorder,
-    verdict::{INVENTORY, SCENARIO},
-};
+use crate::{folder::ResultKind, rebuild::INVENTORY, recorder::Recorder};
 use netsplit_model::{
     application::Application,
     cluster::{Inventory, InventoryFile, Sites},
     private::Owner,
     secrets::{KNOWN, Secrets},
 };
-use netsplit_scenario::Scenario;
+use netsplit_scenario::{SCENARIO, Scenario};
 
 /// Makes the directory of a run. Returns its recorder, and the scenario as the directory keeps it. The record is judged by that one, because
 /// both have the same masks.

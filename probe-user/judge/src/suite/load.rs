@@ -10,7 +10,7 @@ use super::{
     file::{in_any_case, is_suite_file},
     scenario_names,
 };
-use crate::verdict::name;
+use crate::rebuild::name;
 use netsplit_model::{
     cluster::Inventory,
     document::{self, LoadError, list_of, nearest},

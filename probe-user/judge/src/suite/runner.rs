@@ -8,7 +8,8 @@ use super::{JOURNAL, Outline, Suite, SuiteJournalEntry, SuiteResult};
 use crate::{
     crew::{ClusterPool, Crew, CrewListener, CrewNotice, GoOn, Job},
     journal::{Journal, JournalError},
-    verdict::{RunResult, name},
+    rebuild::name,
+    verdict::RunResult,
 };
 use netsplit_scenario::PreparedScenario;
 

@@ -57,11 +57,11 @@ impl<'r> Assessment<'r> {
         self.warnings
     }
 
-    pub(crate) fn all(&self) -> &[(Criterion<'r>, Accepted)] {
+    pub fn all(&self) -> &[(Criterion<'r>, Accepted)] {
         &self.criteria
     }
 
-    pub(super) fn accepted(&self) -> Accepted {
+    pub fn accepted(&self) -> Accepted {
         self.criteria.iter().map(|(_, holds)| *holds).fold(Accepted::Yes, Ord::max)
     }
 
@@ -87,13 +87,13 @@ impl RunResult {
     }
 
     /// Returns whether the run has a verdict on the cluster.
-    pub(crate) fn is_valid(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         !matches!(self.verdict, RunVerdict::Invalid | RunVerdict::Error)
     }
 
     /// Returns the broken criteria, the worst first. A fault that was not as written can explain an outage, but is no excuse for wrong data
     /// or a split brain.
-    pub(crate) fn harm(&self) -> Vec<Criterion<'_>> {
+    pub fn harm(&self) -> Vec<Criterion<'_>> {
         let mut broken = self.assessment().judged(Accepted::No);
         if !self.is_valid() {
             broken.retain(|criterion| {
@@ -105,7 +105,7 @@ impl RunResult {
     }
 
     /// Returns why a run without [harm](Self::harm) does not show that its faults are harmless.
-    pub(crate) fn doubt(&self) -> Option<String> {
+    pub fn doubt(&self) -> Option<String> {
         let reason = self.reason.as_deref().unwrap_or("the run did not pass");
         match self.verdict {
             RunVerdict::Pass => {}
@@ -116,7 +116,7 @@ impl RunResult {
     }
 
     /// Returns what the run leaves open, whatever it has broken.
-    pub(crate) fn unknowns(&self) -> Option<String> {
+    pub fn unknowns(&self) -> Option<String> {
         if let Some(end) = self.figures.outage_end.as_ref().filter(|end| end.needed_help())
             && self.figures.outage.limit.is_some()
         {

@@ -5,7 +5,7 @@ use netsplit_model::cluster::Setup;
 use netsplit_scenario::{Judgement, Scenario};
 
 /// Returns what was observed for each expectation, such as `leader lost: after 21.3 s`.
-pub(crate) fn measured(result: &RunResult) -> Vec<String> {
+pub fn measured(result: &RunResult) -> Vec<String> {
     result.expectations.iter().filter(|one| one.in_table).map(in_words).collect()
 }
 

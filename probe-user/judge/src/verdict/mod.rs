@@ -10,6 +10,7 @@
 mod assessment;
 mod caveats;
 mod decision;
+mod defaults;
 mod deviation;
 mod fencing;
 pub mod figures;
@@ -29,14 +30,12 @@ mod steps;
 mod troubles;
 pub mod warnings;
 
-pub use crate::rebuild::{FIRST_RESULT, INVENTORY, RESULT, RebuildError, name, rebuild};
 pub use assessment::{Assessment, Criterion};
 pub use deviation::deviations;
-pub(crate) use deviation::measured;
+pub use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};
-pub use netsplit_scenario::SCENARIO;
 pub use recording::{OtherCutRecord, OutageRecord, RecordingResult};
-pub(crate) use result::INTERRUPTED;
+pub use result::INTERRUPTED;
 pub use result::{
     DeviationRecord, EarlierVerdict, GroupResult, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA,
     StepDoes, StepRecord,

@@ -6,7 +6,7 @@ use super::{
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
     warnings,
 };
-use crate::migration::Defaults;
+use crate::verdict::defaults::Defaults;
 use netsplit_model::{
     accept::Accept,
     cluster::{Setup, Timings},

@@ -276,7 +276,7 @@ pub enum StepDoes {
 }
 
 /// The error of a run that was interrupted.
-pub(crate) const INTERRUPTED: &str = "interrupted";
+pub const INTERRUPTED: &str = "interrupted";
 
 /// The beginning of a failed run's reason; the names of the expectations follow.
 pub const NOT_AS_EXPECTED: &str = "not as expected: ";

@@ -27,8 +27,8 @@ use crate::{
 };
 use netsplit_judge::{
     compare::{Comparison, ComparisonJournalEntry, Run, read_journal},
+    rebuild::{RESULT, name},
     recorder::{EVENTS_FILE, read_events},
-    verdict::{RESULT, name},
 };
 
 pub use csv::runs_csv;

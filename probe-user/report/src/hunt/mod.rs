@@ -18,12 +18,9 @@ use document::{document, sections};
 use netsplit_judge::{
     folder::FINDS,
     hunt::{Find, HuntJournalEntry, HuntResult, read_journal},
+    rebuild::{RESULT, name},
     record::{FigureKind, Figures},
-    verdict::{
-        RESULT,
-        figures::{InWords, all_rows},
-        name,
-    },
+    verdict::figures::{InWords, all_rows},
 };
 use netsplit_model::document::counted;
 

@@ -25,7 +25,7 @@ use crate::{
 use netsplit_judge::{
     folder::CUTS,
     map::{CutResult, MapJournalEntry, MapResult, read_journal},
-    verdict::{RESULT, name},
+    rebuild::{RESULT, name},
 };
 
 use document::document;

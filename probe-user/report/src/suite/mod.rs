@@ -28,8 +28,9 @@ use crate::{
     written::write_files,
 };
 use netsplit_judge::{
+    rebuild::{RESULT, name},
     suite::{SuiteJournalEntry, SuiteResult, read_journal},
-    verdict::{RESULT, RunResult, name},
+    verdict::RunResult,
 };
 
 pub use exposition::exposition;

@@ -6,10 +6,11 @@ use crate::{
     verdict::{has_results_in_a_suite, is_grave},
 };
 use netsplit_judge::{
+    rebuild::INVENTORY,
     record::{Accepted, FigureKind, Figures},
-    scenario::{ExpectationVerdict, Judgement, Scenario},
+    scenario::{ExpectationVerdict, Judgement, SCENARIO, Scenario},
     suite::{RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
-    verdict::{INVENTORY, RunResult, SCENARIO},
+    verdict::RunResult,
 };
 use netsplit_model::{accept::Accept, cluster::InventoryFile};
 

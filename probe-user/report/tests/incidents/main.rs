@@ -8,14 +8,14 @@ mod first_screen;
 mod pair;
 mod reasons;
 
-use std::io;
 use std::{
     fs::{self, File},
+    io,
     path::{Path, PathBuf},
 };
 
 use flate2::read::GzDecoder;
-use netsplit_judge::verdict::{RunResult, rebuild};
+use netsplit_judge::{rebuild::rebuild, verdict::RunResult};
 use netsplit_model::events::Event;
 use netsplit_report::{Paint, closing};
 use serde::Deserialize;

@@ -8,7 +8,7 @@ use std::{
 
 use flate2::read::GzDecoder;
 
-use netsplit_judge::{self as judge, recorder::EVENTS_FILE, verdict};
+use netsplit_judge::{self as judge, recorder::EVENTS_FILE};
 use netsplit_report::{self as report, Paint};
 
 use crate::Failure;
@@ -62,7 +62,7 @@ fn write_reports(folder: &Path) -> Result<Option<String>, Failure> {
     } else if folder.join(judge::map::JOURNAL).exists() {
         report::map::terminal(&report::map::rebuild(folder)?.0, Paint::Plain, WIDTH)
     } else if folder.join(EVENTS_FILE).exists() {
-        let (result, events) = verdict::rebuild(folder)?;
+        let (result, events) = netsplit_judge::rebuild::rebuild(folder)?;
         report::write(folder, &result, &events)?;
         report::terminal(&result, Paint::Plain)
     } else {

@@ -21,8 +21,9 @@ use world::MadeUp;
 
 use super::{Cluster, Cutting, PreparedScenario, RunNotice, Waits, kept, run_with};
 use crate::{
+    rebuild::rebuild,
     recorder::EVENTS_FILE,
-    verdict::{RunResult, RunVerdict, rebuild},
+    verdict::{RunResult, RunVerdict},
 };
 use netsplit_fakes::host::{INVENTORY, Postmaster};
 use netsplit_model::{

@@ -3,7 +3,7 @@
 use std::{net::IpAddr, time::Duration};
 
 use super::{assert_ends, go_into, go_on, inventory, world::MadeUp};
-use crate::verdict::{INVENTORY, RunVerdict};
+use crate::{rebuild::INVENTORY, verdict::RunVerdict};
 use netsplit_model::cluster::{Inventory, PodAddresses};
 
 const CUT: &str =

@@ -1,20 +1,18 @@
 //! What the record of one group shows.
 
 use super::expectations::{self, Judgements};
-use crate::{
-    system::judged,
-    verdict::{
-        Grounds,
-        grounds::Outcome,
-        interventions,
-        recorded::RecordedRun,
-        recording::{self, OutageRecord},
-        result::INTERRUPTED,
-        steps::answers,
-    },
+use crate::verdict::{
+    Grounds,
+    grounds::Outcome,
+    interventions,
+    recorded::RecordedRun,
+    recording::{self, OutageRecord},
+    result::INTERRUPTED,
+    steps::answers,
 };
-use netsplit_causes::{Account, Cause, Explanation, MadeFault, Reason, Run, Subject};
-use netsplit_model::clients::BESIDE;
+use netsplit_causes::{Account, BY_ROLES, Cause, Explanation, MadeFault, Reason, Run, Subject};
+use netsplit_model::{clients::BESIDE, system::SystemKind};
+use netsplit_patroni::PATRONI;
 use netsplit_record::{
     Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Outage, Transition, View,
 };
@@ -147,7 +145,10 @@ impl GroupFindings {
         let rto = self.figures.outage.value;
         let Some(explained) = Run::new(run.scenario, evidence, history, rto, has_failed) else { return };
         let explained = explained.among(all_groups);
-        let system = judged(explained.environment.kind()).explained();
+        let system = match explained.environment.kind() {
+            SystemKind::Patroni => PATRONI,
+            SystemKind::Postgres | SystemKind::Commands | SystemKind::Nodes => BY_ROLES,
+        };
         let failures = Subject::of_failures(recovery, failed, &self.figures);
         Explanation {
             account: self.account,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{Ground, Grounds, Outcome, coverage};
-use crate::migration::Defaults;
+use crate::verdict::defaults::Defaults;
 use netsplit_model::{
     clients::{Does, client_in_words},
     clock::{BootInstant, in_seconds},

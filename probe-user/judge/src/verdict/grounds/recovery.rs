@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Ground, Timetable, catch_up};
-use crate::migration::Defaults;
+use crate::verdict::defaults::Defaults;
 use netsplit_model::{
     accept::TimeLimit,
     clients::APP,

@@ -17,4 +17,3 @@ mod standbys;
 mod store_election;
 mod systems;
 mod takeover;
-mod verbs;

@@ -2,11 +2,7 @@
 
 use super::{
     causes::{DEMOTING, RENEWS, advice, result, stopped, with_timings},
-    systems::{COMMANDS, begin, cluster, scenario},
-};
-use crate::{
-    map::{Outcome, Times},
-    verdict::{RunResult, RunVerdict},
+    systems::{COMMANDS, begin, cluster},
 };
 use PathUse::{Peer, ProxyWrites, Replication, RestApi, Store, StorePeer};
 use netsplit_model::{
@@ -556,17 +552,4 @@ fn lag_behind_a_slow_path_gets_its_setting_and_a_path_with_loss_is_to_be_repaire
     assert_eq!(advice(&story, "lag").unwrap(), "repair the path to port 5432");
     let slow = changing(story, |path| path.hindered_by = Some(Action::Delay));
     assert!(advice(&slow, "lag").unwrap().starts_with("maximum_lag_on_failover="));
-}
-
-#[test]
-fn a_map_has_the_setting_of_what_began_an_outage_beside_the_closed_port() {
-    let story = stopped().log(2.5, "pg1", "INFO", DEMOTING).leader(20.0, None).write(60.0, 2.0, "failed");
-    let story = closing(story, Store, &NODES.map(|node| (node, "dcs")));
-    let mut result = RunResult::of("s", &scenario("accept = { outage = '29s' }"), &story.events);
-    // The story has no proof of its cut, and no end.
-    result.verdict = RunVerdict::NotAcceptable;
-    let cluster = cluster(COMMANDS);
-    let outcome = Outcome::of(result, &cluster, Times::of(&cluster, None), None);
-    let settings: Vec<_> = outcome.advice.iter().map(|advice| advice.setting.as_str()).collect();
-    assert_eq!(settings, ["failsafe_mode=true", "open port 2379"]);
 }

@@ -9,9 +9,13 @@ use crate::{
 use netsplit_model::{
     accept::{CountLimit, TimeLimit},
     cluster::Inventory,
-    events::{Event, LeftBehind},
+    events::{CutLinks, Event, Hosts, LeftBehind, NeededPath, PathUse, Source},
+    policy::Action,
 };
-use netsplit_record::{Accepted, Figure, FigureKind, story::Story};
+use netsplit_record::{
+    Accepted, Figure, FigureKind,
+    story::{NODES, Story},
+};
 use netsplit_scenario::Scenario;
 
 fn events() -> Vec<Event> {
@@ -106,4 +110,25 @@ fn the_inventory_overrides_the_defaults_of_a_map() {
     }
     let accepted = mapped(&with(FigureKind::LostWrites, Some(2.0), Some(3.0)), &cluster);
     assert!(accepted.is_accepted && !accepted.harm.is_empty());
+}
+
+#[test]
+fn a_map_has_the_setting_of_what_began_an_outage_beside_the_closed_port() {
+    let demoting = "demoting self because DCS is not accessible and I was a leader";
+    let stopped = Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").write(2.2, 2.0, "unknown");
+    let story = stopped.log(2.5, "pg1", "INFO", demoting).leader(20.0, None).write(60.0, 2.0, "failed");
+    let closed = |node| NeededPath {
+        closed_by: Some(Action::Drop),
+        ..NeededPath::new(node, "dcs", 2379, PathUse::Store)
+    };
+    let cut =
+        CutLinks { cut: "lasting".to_owned(), links: Vec::new(), paths: Some(NODES.map(closed).into()) };
+    let story = story.tell(-10.0, "", Source::Scenario, Hosts::default()).tell(-5.0, "", Source::Cut, cut);
+    let scenario = "title = 't'\nexpect = []\naccept = { outage = '29s' }\nstep = [{ wait = '1s' }]";
+    let mut result = RunResult::of("s", &Scenario::parse("s", "s", scenario).unwrap(), &story.events);
+    // The story has no proof of its cut, and no end.
+    result.verdict = RunVerdict::NotAcceptable;
+    let outcome = mapped(&result, &made_up_system::cluster());
+    let settings: Vec<_> = outcome.advice.iter().map(|advice| advice.setting.as_str()).collect();
+    assert_eq!(settings, ["failsafe_mode=true", "open port 2379"]);
 }

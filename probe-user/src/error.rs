@@ -4,7 +4,7 @@ use std::fmt;
 
 use miette::Diagnostic;
 
-use netsplit_model::causes::Failure;
+use netsplit_base::errors::Failure;
 
 /// An error because this host cannot do what was asked: exit code 3.
 #[derive(Debug, Diagnostic)]

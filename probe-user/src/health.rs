@@ -6,14 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_judge::record::Checkup;
-use netsplit_model::{
+use netsplit_base::{clock::BootInstant, errors::in_a_line};
+use netsplit_history::Checkup;
+use netsplit_protocol::{
     agent::{Agent, Refused, Request, TO_THE_END, Watching},
-    causes::in_a_line,
-    clock::BootInstant,
-    cluster::Inventory,
     events::Event,
 };
+use netsplit_spec::cluster::Inventory;
 
 /// How long the observers may need for their first observations.
 const FIRST_LOOK: Duration = Duration::from_secs(20);

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal};
 
 use netsplit::cli::{Cli, ExitCode, log_filter, say_error, say_where_examples_are};
-use netsplit_agent::MaskedLog;
+use netsplit_host::secrets::MaskedLog;
 use tracing_subscriber::prelude::*;
 
 fn main() -> std::process::ExitCode {
@@ -19,7 +19,7 @@ fn main() -> std::process::ExitCode {
         .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());
     let filter = log_filter(&written, cli.verbose);
     tracing_subscriber::registry().with(log).with(filter).init();
-    netsplit_agent::remember_refused_logins();
+    netsplit_postgres::remember_refused_logins();
     let code = cli.run().unwrap_or_else(|report| {
         say_error(&*report);
         ExitCode::of(&report)

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use netsplit_model::{
+use netsplit_base::{errors::in_a_line, threads::at_once};
+use netsplit_paths::{KnownCluster, Need, PathsResult, as_first_try, judge, needs, whole_logins};
+use netsplit_protocol::{
     agent::{Agent, Refused, Request, TO_THE_END},
-    at_once,
-    causes::in_a_line,
-    cluster::{Node, Target},
     paths::{Attempt, Handshake, MachineFacts, Outcome, Password, Tried},
+};
+use netsplit_spec::{
+    cluster::{Node, Target},
     secrets::KNOWN,
 };
-use netsplit_paths::{KnownCluster, Need, PathsResult, as_first_try, judge, needs, whole_logins};
 
 /// What the attempts of each machine have met.
 struct Trials<'t> {

@@ -10,7 +10,7 @@ use crate::{command, failure::Failure, folder::make_empty, git, root};
 
 /// The folders with the stored runs of the tests.
 const RECORDS: [&str; 3] = [
-    "probe-user/report/tests/incidents/records",
+    "probe-user/crates/report/tests/incidents/records",
     "probe-user/tests/host/old_records",
     "probe-user/tests/page",
 ];

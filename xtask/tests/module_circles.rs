@@ -16,12 +16,12 @@ fn the_modules_of_report_form_no_circle() {
 }
 
 #[test]
-fn the_modules_of_record_form_no_circle() {
-    assert_no_circle("record");
+fn the_modules_of_history_form_no_circle() {
+    assert_no_circle("history");
 }
 
 fn assert_no_circle(folder: &str) {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../probe-user").join(folder).join("src");
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../probe-user/crates").join(folder).join("src");
     let owners = owners(&code(&source.join("lib.rs")));
     let mut uses = Uses::new();
     for module in owners.values().collect::<BTreeSet<_>>() {

@@ -7,8 +7,8 @@ use std::{
 };
 
 use aya::programs::ProgramInfo;
-use netsplit_agent::backend::datapath::program_names;
-use netsplit_model::cluster::Target;
+use netsplit_cut::backend::datapath::program_names;
+use netsplit_spec::cluster::Target;
 use probe_ebpf::{decode::tcp_flag::ACK, frames::Frame};
 
 use crate::{

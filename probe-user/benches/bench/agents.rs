@@ -9,11 +9,13 @@ use std::{
 };
 
 use netsplit_fleet::{Fleet, FleetMember, Remote};
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{self, Agent, TO_THE_END},
-    cluster::{SshHost, Target},
     cut::{Cut, CutId, CutRequest, CutStatus},
     events::EventSink,
+};
+use netsplit_spec::{
+    cluster::{SshHost, Target},
     policy::NodePlan,
 };
 use rustix::{
@@ -26,8 +28,7 @@ use crate::{
     report::{Better, Goal, Measurement, Row},
     statistics::median,
 };
-use netsplit_model::agent::CutNodes;
-use netsplit_model::agent::WhenBusy;
+use netsplit_protocol::agent::{CutNodes, WhenBusy};
 
 const METHOD: &str = "Each host is an agent in network, mount and process namespaces of its own on this machine, started by the \
 real code with a stand-in for ssh. The spread is from the last moment at which a kernel used the old rules to the first at which all used \

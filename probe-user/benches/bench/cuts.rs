@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::ValueEnum;
-use netsplit_model::{
+use netsplit_protocol::cut::{BackendChoice, CutRequest};
+use netsplit_spec::{
     cluster::Target,
-    cut::{BackendChoice, CutRequest},
     policy::{PlannedRule, Protocol},
 };
 

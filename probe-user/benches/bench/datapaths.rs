@@ -7,13 +7,13 @@ use std::{
 
 use aya::programs::ProgramInfo;
 use ipnet::{IpNet, Ipv4Net};
-use netsplit_agent::{
+use netsplit_cut::{
     backend::datapath::{Datapath, program_names},
     cut::{apply, revert},
 };
-use netsplit_model::{
+use netsplit_protocol::cut::{BackendChoice, CutId};
+use netsplit_spec::{
     cluster::Target,
-    cut::{BackendChoice, CutId},
     policy::{Action, PlannedRule},
 };
 

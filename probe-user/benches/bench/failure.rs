@@ -2,7 +2,7 @@
 
 use std::{error::Error, fmt::Display};
 
-use netsplit_model::causes::in_a_line;
+use netsplit_base::errors::in_a_line;
 
 /// What failed, and why.
 #[derive(Debug, thiserror::Error)]

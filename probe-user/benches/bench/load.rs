@@ -7,12 +7,13 @@ use std::{
 };
 
 use aya::{maps::MapData, programs::ProgramInfo};
-use netsplit_agent::{
+use netsplit_cut::{
     backend::datapath::{Datapath, program_names},
     cut::{apply, revert},
-    host::within,
 };
-use netsplit_model::{cluster::Target, cut::BackendChoice, policy::Action};
+use netsplit_host::within;
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::{cluster::Target, policy::Action};
 
 use crate::{
     Explain, Failure,

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, time::Instant};
 
-use netsplit_judge::verdict::{RunResult, RunVerdict};
+use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_simulator::{Night, night, recorded_night};
 
 use crate::{

@@ -14,14 +14,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::{host::within, observe::Watch};
-use netsplit_judge::recorder::Recorder;
+use netsplit_agent::observe::Watch;
+use netsplit_base::threads::lock;
+use netsplit_host::within;
 use netsplit_lab::{Lab, Options};
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{ClientsOrder, Watching},
-    cluster::{Inventory, Timings},
     events::ClientReady,
-    lock,
+};
+use netsplit_run::recorder::Recorder;
+use netsplit_spec::{
+    cluster::{Inventory, Timings},
     policy::Roles,
 };
 use tokio_postgres::NoTls;

@@ -2,7 +2,7 @@
 
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
-use netsplit_model::policy::Action;
+use netsplit_spec::policy::Action;
 use probe_ebpf::{
     decode::tcp_flag::ACK,
     frames::{Frame, Network},

@@ -7,8 +7,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::{cut::Guard, host::within};
-use netsplit_model::{cut::BackendChoice, policy::PlannedRule};
+use netsplit_cut::cut::Guard;
+use netsplit_host::within;
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::policy::PlannedRule;
 
 use crate::{
     Explain, Failure,

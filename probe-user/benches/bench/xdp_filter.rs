@@ -5,7 +5,7 @@ use std::{
     process::Command,
 };
 
-use netsplit_agent::backend::{XdpState, bring_up, interfaces};
+use netsplit_cut::backend::{XdpState, bring_up, interfaces};
 
 use crate::{Explain, Failure, harness, kernel::program_by_id};
 

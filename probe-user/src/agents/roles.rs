@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use super::{connect, other_hosts};
 use netsplit_agent::Local;
 use netsplit_fleet::{Fleet, FleetMember};
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, Refused, Request, TO_THE_END},
-    cluster::{Inventory, Observer, Target},
     events::EventSink,
+};
+use netsplit_spec::{
+    cluster::{Inventory, Observer, Target},
     policy::Roles,
 };
 

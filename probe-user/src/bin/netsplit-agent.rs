@@ -7,7 +7,9 @@ use std::{
     process::ExitCode,
 };
 
-use netsplit_agent::{MaskedLog, backend::datapath, serve};
+use netsplit_agent::serve;
+use netsplit_cut::backend::datapath;
+use netsplit_host::secrets::MaskedLog;
 use tracing::Level;
 use tracing_subscriber::{filter::Targets, prelude::*};
 
@@ -21,12 +23,12 @@ fn main() -> ExitCode {
         .log_internal_errors(false);
     let filter = Targets::new().with_default(Level::WARN).with_target("netlink_packet_route", Level::ERROR);
     tracing_subscriber::registry().with(log).with(filter).init();
-    netsplit_agent::remember_refused_logins();
+    netsplit_postgres::remember_refused_logins();
     let done = match env::args().nth(1).as_deref() {
         Some("--version") => writeln!(io::stdout(), "netsplit-agent {}", env!("CARGO_PKG_VERSION")),
         // This program is its own holder of delayed packets, as `netsplit` is.
         Some("hold") => datapath::serve(io::stdin().lock(), io::stdout().lock()).map_err(io::Error::other),
-        Some("keep-link") => netsplit_agent::keep_link(),
+        Some("keep-link") => netsplit_node::act::keep_link(),
         Some("pod") => netsplit_agent::serve_in_pod(&env::args().nth(2).unwrap_or_default()),
         None if !io::stdin().is_terminal() => serve(),
         _ => Err(io::Error::other("`netsplit` starts this program on other hosts; run `netsplit --help`")),

@@ -4,7 +4,7 @@ use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 
 use miette::{IntoDiagnostic, Report, bail, miette};
 
-use netsplit_model::consequence::Consequence;
+use netsplit_base::consequence::Consequence;
 
 use super::{
     ExitCode, apply,

@@ -9,7 +9,7 @@ use crate::{
 };
 use netsplit_fleet::kubernetes;
 use netsplit_lab::{LabError, LabName, Layout};
-use netsplit_model::cluster::{Inventory, InventoryFile, Target};
+use netsplit_spec::cluster::{Inventory, InventoryFile, Target};
 
 /// The cluster. `--name` means a lab, here as in `netsplit lab`.
 #[derive(Debug, clap::Args)]

@@ -9,7 +9,7 @@ use rustix::{
 };
 
 use super::output::say;
-use netsplit_model::agent::StopCheck;
+use netsplit_protocol::agent::StopCheck;
 
 /// Returns whether the operator agrees, or `None` without a terminal.
 pub(super) fn ask(stop: &StopCheck<'_>) -> miette::Result<Option<bool>> {

@@ -14,9 +14,8 @@ use super::{
     output::{print, say},
 };
 use crate::discover::{self, Context, DescribedSystem, Merged, Named, OldInventory, Query, RealHosts};
-use netsplit_model::{
-    cluster::InventoryFile, document::text_of_file, private::Owner, shell, system::SystemFile,
-};
+use netsplit_base::{private::Owner, shell};
+use netsplit_spec::{cluster::InventoryFile, document::text_of_file, system::SystemFile};
 
 /// Find a cluster from any of its nodes, and write its inventory.
 ///
@@ -184,7 +183,7 @@ fn say_what_stays(merged: &Merged, copy: &Path) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::Target;
+    use netsplit_spec::cluster::Target;
 
     fn args(out: &Path, force: bool) -> Args {
         let targets = vec![Named::Target(Target::Local)];

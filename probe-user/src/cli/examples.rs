@@ -10,7 +10,7 @@ use std::{
 use miette::{IntoDiagnostic, WrapErr};
 
 use super::{ExitCode, output::say};
-use netsplit_model::{private::Owner, shell};
+use netsplit_base::{private::Owner, shell};
 
 /// The folder in which the manual and the help texts expect the examples.
 pub(super) const FOLDER: &str = "policies";

@@ -6,7 +6,8 @@ use crate::{
     agents::{joined, refused},
     error::HostCannot,
 };
-use netsplit_model::{agent::Refused, causes::full_disk, consequence::Consequence};
+use netsplit_base::{consequence::Consequence, errors::full_disk};
+use netsplit_protocol::agent::Refused;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -68,7 +69,7 @@ pub(super) fn outcome(failed: Vec<Refused>) -> miette::Result<ExitCode> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::agent::RefusalReason;
+    use netsplit_protocol::agent::RefusalReason;
 
     #[test]
     fn the_gravest_finding_gives_the_exit_code() {

@@ -2,10 +2,12 @@
 
 use ipnet::IpNet;
 
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, Request, TO_THE_END},
-    cluster::{Inventory, Target},
     cut::{CutPlace, CutStatus, hidden_in_words, hiding_all},
+};
+use netsplit_spec::{
+    cluster::{Inventory, Target},
     policy::{Found, Lookup},
 };
 

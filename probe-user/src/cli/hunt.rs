@@ -16,14 +16,15 @@ use super::{
     run::{ProgressOutput, RunClusterArgs, applications, directory, refuse_loss_of_slots_by_search, reserve},
 };
 use crate::{pool::pools, words::listed};
-use netsplit_judge::folder::ResultKind;
-use netsplit_judge::{
-    crew::{ClusterPool, about},
-    hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
-    verdict::figures::in_a_line,
-};
-use netsplit_model::{cluster::Inventory, cut::BackendChoice};
+use netsplit_check::verdict::figures::in_a_line;
+use netsplit_protocol::cut::BackendChoice;
 use netsplit_report::hunt::{closing, details, warned, write};
+use netsplit_run::{
+    crew::{ClusterPool, about},
+    folder::ResultKind,
+    hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
+};
+use netsplit_spec::cluster::Inventory;
 
 /// Search for the combinations of faults that hurt most.
 ///

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_model::clock::wait_until;
+use netsplit_base::clock::wait_until;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// A flag that is set once the process receives a signal to end.

@@ -36,9 +36,9 @@ mod tests {
             ("", 1, "aya", Level::INFO, false),
             ("", 2, "netlink_packet_route::link", Level::WARN, false),
             ("netsplit_cut=debug", 0, "netsplit_cut::cut", Level::DEBUG, true),
-            ("netsplit_cut=debug,", 2, "netsplit_judge", Level::ERROR, false),
+            ("netsplit_cut=debug,", 2, "netsplit_run", Level::ERROR, false),
             ("warn, aya=DEBUG", 0, "aya::bpf", Level::DEBUG, true),
-            ("netsplit=loud", 1, "netsplit_judge", Level::INFO, true),
+            ("netsplit=loud", 1, "netsplit_run", Level::INFO, true),
         ] {
             let found = log_filter(written, verbose).would_enable(target, &level);
             assert_eq!(found, expected, "{written:?} {verbose} {target} {level}");

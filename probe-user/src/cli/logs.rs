@@ -1,6 +1,6 @@
 //! `--logs` and `--no-logs`.
 
-use netsplit_judge::runner::Logs;
+use netsplit_run::runner::Logs;
 
 /// What a record keeps of logs and of output.
 #[derive(Clone, Copy, Debug, clap::Args)]

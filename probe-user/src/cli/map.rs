@@ -23,17 +23,18 @@ use crate::{
     error::HostCannot,
     pool::{Room, WatchedBy},
 };
-use netsplit_judge::folder::ResultKind;
-use netsplit_judge::{
+use netsplit_base::{consequence::Consequence, shell};
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_report::map::{details, listing, run_in_words, terminal, write};
+use netsplit_run::{
     crew::{ClusterPool, about},
+    folder::ResultKind,
     map::{
         self, LeaderLoss, MapError, MapFinding, MapListener, MapNotice, MapPool, MapResult, MapSettings,
         Shape, Tier, Times, action_name,
     },
 };
-use netsplit_lab::setup::priority::Raised;
-use netsplit_model::{consequence::Consequence, cut::BackendChoice, shell};
-use netsplit_report::map::{details, listing, run_in_words, terminal, write};
+use netsplit_setup::priority::Raised;
 
 /// The labs that one processor carries: if netsplit watches them by commands, and if it does not.
 const BUSY_LABS: u32 = 2;

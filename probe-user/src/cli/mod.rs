@@ -43,8 +43,9 @@ use std::{env, ffi::OsString, io, process};
 
 use clap::{Parser, Subcommand};
 
-use netsplit_agent::backend::datapath;
-use netsplit_model::{secrets::KNOWN, visible::visible};
+use netsplit_base::visible::visible;
+use netsplit_cut::backend::datapath;
+use netsplit_spec::secrets::KNOWN;
 
 pub use examples::say_where_examples_are;
 pub use exit::ExitCode;
@@ -168,7 +169,7 @@ impl Cli {
             Verb::Man(args) => man::run(&args, help::command()),
             Verb::Completions(args) => completions::run(&args, &mut help::command()),
             Verb::KeepLink => {
-                Ok(netsplit_agent::keep_link().map_or(ExitCode::HostCannot, |()| ExitCode::Success))
+                Ok(netsplit_node::act::keep_link().map_or(ExitCode::HostCannot, |()| ExitCode::Success))
             }
             Verb::Hold => match datapath::serve(io::stdin().lock(), io::stdout().lock()) {
                 Ok(()) => Ok(ExitCode::Success),

@@ -15,8 +15,9 @@ use miette::{Diagnostic, IntoDiagnostic, MietteHandlerOpts, ReportHandler, WrapE
 use serde::Serialize;
 
 use super::wrap::{text_width, wanted_width, wrapped};
-use netsplit_model::{secrets::KNOWN, visible::visible};
+use netsplit_base::visible::visible;
 use netsplit_report::Paint;
+use netsplit_spec::secrets::KNOWN;
 
 /// How data is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

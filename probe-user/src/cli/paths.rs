@@ -16,18 +16,15 @@ use crate::{
     paths::check,
     words::listed,
 };
+use netsplit_base::threads::at_once;
 use netsplit_fleet::kubernetes::{addresses_today, lacks_watcher};
-use netsplit_model::{
-    agent::TO_THE_END,
-    at_once,
-    cluster::{Inventory, Target},
-    events::EventSink,
-};
 use netsplit_paths::KnownCluster;
+use netsplit_protocol::{agent::TO_THE_END, events::EventSink};
 use netsplit_report::{
     paths::{exposition, terminal},
     prometheus::Dialect,
 };
+use netsplit_spec::cluster::{Inventory, Target};
 
 /// How long a host may take to accept a connection by SSH.
 const SSH_TIMEOUT: Duration = Duration::from_secs(4);

@@ -10,17 +10,19 @@ use super::{
 };
 use crate::agents::{Asker, located, look_up_in_passing, refused, roles_of};
 use netsplit_lab::LabError;
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{RefusalReason, Refused},
-    cluster::{Inventory, InventoryFile, Sites, Target},
     cut::{CutStatus, UnsupportedRule},
+};
+use netsplit_report::table::columns;
+use netsplit_spec::{
+    cluster::{Inventory, InventoryFile, Sites, Target},
     document::{self, Problem},
     policy::{
         AddressSurvey, NodePlan, Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part,
         resolve_asking,
     },
 };
-use netsplit_report::table::columns;
 
 /// The policy and the place that it is resolved in.
 #[derive(Debug, clap::Args)]
@@ -197,7 +199,8 @@ fn interfaces(rule: &PlannedRule) -> String {
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use netsplit_model::{causes::drawn, policy::parse};
+    use netsplit_fakes::drawn;
+    use netsplit_spec::policy::parse;
 
     use super::*;
 

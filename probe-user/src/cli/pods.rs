@@ -1,10 +1,11 @@
 //! The options for pods, which every verb takes, and the cuts that need them.
 
 use crate::{agents::refused, error::HostCannot};
-use netsplit_agent::backend::Capabilities as Abilities;
+use netsplit_cut::backend::Capabilities as Abilities;
 use netsplit_fleet::kubernetes::{PodOptions, lacks_ebpf};
-use netsplit_judge::scenario::PreparedScenario;
-use netsplit_model::{cluster::Inventory, cut::Backend};
+use netsplit_protocol::cut::Backend;
+use netsplit_scenario::PreparedScenario;
+use netsplit_spec::cluster::Inventory;
 
 const ASK_FOR_EBPF: &str =
     "add `--capabilities ebpf`, which gives netsplit's containers as much as root on the pods' nodes";
@@ -69,8 +70,8 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use netsplit_judge::suite::Suite;
-    use netsplit_model::cluster::{Node, Timings};
+    use netsplit_run::suite::Suite;
+    use netsplit_spec::cluster::{Node, Timings};
 
     #[test]
     fn of_the_shipped_partitions_only_flapping_needs_ebpf() {

@@ -2,11 +2,9 @@
 
 use miette::IntoDiagnostic;
 
-use netsplit_judge::runner::Cutting;
-use netsplit_model::{
-    cluster::{Inventory, Protected},
-    cut::BackendChoice,
-};
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_run::runner::Cutting;
+use netsplit_spec::cluster::{Inventory, Protected};
 
 /// Protected addresses.
 #[derive(Debug, clap::Args)]

@@ -13,19 +13,17 @@ use super::{
     run::{exit_code, show, show_suite, suite_exit_code},
     tune,
 };
-use netsplit_judge::{
+use netsplit_base::consequence::Consequence;
+use netsplit_report::{
+    against, before_summary, exposition, is_writable, prometheus::Dialect, suite, trace_events, write,
+};
+use netsplit_run::{
     against::{Side, changes},
     folder::ResultKind,
     migration::{of_stored_hunt, of_stored_map, revision_of_map},
     rebuild::rebuild,
 };
-use netsplit_model::{
-    consequence::Consequence,
-    document::{self, FileKind},
-};
-use netsplit_report::{
-    against, before_summary, exposition, is_writable, prometheus::Dialect, suite, trace_events, write,
-};
+use netsplit_spec::document::{self, FileKind};
 
 /// Print the details of a stored result, and rebuild its reports.
 ///

@@ -7,15 +7,12 @@ use crate::{
     agents::{ask_hosts, cuts_on, joined},
     words::listed,
 };
-use netsplit_model::agent::CutNodes;
-use netsplit_model::shell;
-use netsplit_model::{
-    agent::{Agent, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
-    causes::in_a_line,
-    cluster::Target,
+use netsplit_base::{errors::in_a_line, shell};
+use netsplit_protocol::{
+    agent::{Agent, CutNodes, OtherHosts, PutBack, RefusalReason, Refused, Removed, Request, TO_THE_END},
     cut::{CutId, CutStatus},
-    document::counted,
 };
+use netsplit_spec::{cluster::Target, document::counted};
 
 /// End cuts, and remove only what netsplit created.
 ///

@@ -20,20 +20,20 @@ use crate::{
     agents::{ask_hosts, cuts_on, is_in},
     words::listed,
 };
-use netsplit_judge::verdict::proof::Proven;
-use netsplit_model::shell;
-use netsplit_model::{
+use netsplit_base::{clock::BootInstant, consequence::Consequence, shell};
+use netsplit_check::verdict::proof::Proven;
+use netsplit_protocol::{
     agent::{OtherHosts, PutBack, Refused, Request, TO_THE_END},
-    clock::BootInstant,
-    cluster::{InventoryFile, Target},
-    consequence::Consequence,
     cut::{CutPlace, CutStatus, HookStatus, RuleStatus, mark_hidden},
-    document::counted,
     events::{LeftBehind, Payload},
-    proof::EdgeVerdict,
     traffic::{CutTraffic, RuleTraffic},
 };
 use netsplit_report::{TrafficTable, prometheus::Dialect, status::exposition, table::ruled};
+use netsplit_spec::{
+    cluster::{InventoryFile, Target},
+    document::counted,
+    proof::EdgeVerdict,
+};
 
 /// Show the cuts in force, with their counters and the time left.
 ///

@@ -7,7 +7,7 @@ use std::{
     thread,
 };
 
-use netsplit_model::lock;
+use netsplit_base::threads::lock;
 
 /// What was read so far.
 static KEPT: Mutex<Vec<u8>> = Mutex::new(Vec::new());

@@ -23,4 +23,4 @@ mod tls;
 mod turns;
 mod untried;
 
-use netsplit_observe::tcp::give_up;
+use netsplit_node::observe::tcp::give_up;

@@ -10,7 +10,7 @@ use super::{
     table::{span, words_for},
     untried::Untried,
 };
-use netsplit_model::document::in_a_row;
+use netsplit_spec::document::in_a_row;
 
 impl Tried {
     pub(super) fn legend(&self) -> Vec<String> {

@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::tls;
-use netsplit_model::visible::in_short;
+use netsplit_base::visible::in_short;
 
 const LONGEST_NAME: usize = 60;
 

@@ -25,7 +25,7 @@ use super::{
     input,
     job::{Job, Message, Seen, Trouble},
 };
-use netsplit_model::{at_once, lock};
+use netsplit_base::threads::{at_once, lock};
 
 /// Returns whether the user has interrupted netsplit.
 type Stop<'s> = &'s (dyn Fn() -> bool + Sync);

@@ -11,8 +11,9 @@ use rustix::io::Errno;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use netsplit_agent::observe::probe::try_port;
-use netsplit_model::{at_once, document::in_a_row, proof::ProbeMet, shell};
+use netsplit_base::{shell, threads::at_once};
+use netsplit_cut::probe::try_port;
+use netsplit_spec::{document::in_a_row, proof::ProbeMet};
 
 /// How long an address may take to accept a connection, if its name has others.
 const PATIENCE: Duration = Duration::from_secs(2);

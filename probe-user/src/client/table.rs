@@ -10,8 +10,8 @@ use super::{
     repeat::{Evidence, Repeat},
     result::Tried,
 };
-use netsplit_model::document::in_a_row;
 use netsplit_report::table::columns;
+use netsplit_spec::document::in_a_row;
 
 /// A program needs some of this time to print its error and to end.
 const AT_ONCE_S: f64 = 0.9;

@@ -3,10 +3,8 @@
 use std::net::IpAddr;
 
 use crate::words::listed;
-use netsplit_model::{
-    agent::FoundPgbouncer,
-    cluster::{Inventory, Node},
-};
+use netsplit_protocol::agent::FoundPgbouncer;
+use netsplit_spec::cluster::{Inventory, Node};
 
 /// A node and its pgbouncer.
 struct Pooler<'a> {
@@ -79,7 +77,7 @@ fn needs_quotes(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::{Target, Timings};
+    use netsplit_spec::cluster::{Target, Timings};
 
     #[test]
     fn an_operator_only_uncomments_the_path_of_the_applications() {

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use toml_edit::{Decor, DocumentMut, Item, RawString, Table};
 use toml_parser::{Source, lexer::TokenKind};
 
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 
 /// The beginning of the last line of a new inventory.
 const MARK: &str = "# `discover --force` knows its own comments by these checksums:";

@@ -5,8 +5,8 @@ use std::net::Ipv4Addr;
 use miette::miette;
 
 use super::Notify;
-use netsplit_agent::host::{Process, containers_of_project};
-use netsplit_model::cluster::{Node, Server, Target};
+use netsplit_host::{Process, containers_of_project};
+use netsplit_spec::cluster::{Node, Server, Target};
 
 /// Returns the containers that run, and notes the others as `unknown`.
 pub(super) fn running(project: &str, unknown: &mut Vec<String>) -> miette::Result<Vec<Target>> {

@@ -4,11 +4,11 @@ use std::{collections::BTreeSet, time::Duration};
 
 use crate::agents::{agent_at_guess, agent_on, reachable_of};
 use netsplit_agent::Local;
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, Refused},
-    cluster::{Inventory, Target},
     events::EventSink,
 };
+use netsplit_spec::cluster::{Inventory, Target};
 
 /// The receiver of notices for the operator. Several threads can call it at the same time.
 pub(crate) type Notify<'a> = &'a (dyn Fn(&str) + Sync);

@@ -7,10 +7,8 @@ use std::{
 
 use super::{Notify, places::is_same_machine, search::DiscoveredCluster};
 use crate::words::listed;
-use netsplit_model::{
-    agent::FoundHaproxy,
-    cluster::{Client, HaproxyEndpoints, HaproxyRoute, Inventory, Node},
-};
+use netsplit_protocol::agent::FoundHaproxy;
+use netsplit_spec::cluster::{Client, HaproxyEndpoints, HaproxyRoute, Inventory, Node};
 
 /// Returns the inventory's address of the node that also has `address`. `held` are all addresses of the nodes' hosts, each with its node.
 pub(crate) fn known_as(address: IpAddr, held: &[(IpAddr, String)], cluster: &Inventory) -> Option<IpAddr> {
@@ -213,7 +211,7 @@ fn choices(routes: &[HaproxyRoute<'_>]) -> Vec<String> {
 mod tests {
     use super::*;
     use netsplit_fakes::haproxy_config;
-    use netsplit_model::cluster::Timings;
+    use netsplit_spec::cluster::Timings;
 
     #[test]
     fn applications_write_through_haproxy() {

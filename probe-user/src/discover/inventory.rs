@@ -7,10 +7,8 @@ use super::{
     search::DiscoveredCluster,
 };
 use crate::words::listed;
-use netsplit_model::{
-    cluster::{Inventory, Node, Protected, SiteTables, Sites, Target},
-    shell,
-};
+use netsplit_base::shell;
+use netsplit_spec::cluster::{Inventory, Node, Protected, SiteTables, Sites, Target};
 
 impl DiscoveredCluster {
     /// Returns the tables of the old sites, if the cluster still has their machines.
@@ -281,7 +279,7 @@ fn full_name(cluster: &Inventory) -> String {
 mod tests {
     use super::*;
     use crate::discover::search::UnaskedNode;
-    use netsplit_model::cluster::{Client, HaproxyEndpoints, Timings};
+    use netsplit_spec::cluster::{Client, HaproxyEndpoints, Timings};
 
     #[test]
     fn each_member_of_the_store_gets_one_machine_with_its_own_name() {
@@ -295,7 +293,7 @@ mod tests {
 
     #[test]
     fn a_new_inventory_keeps_what_the_operator_wrote() {
-        use netsplit_model::accept::Accept;
+        use netsplit_spec::accept::Accept;
 
         let client = |port| Client { connect: format!("host=10.0.0.9 port={port}"), from: None };
         let cluster = |scope, host: &str, last, client| {

@@ -8,7 +8,7 @@ use super::{
     comments::{OwnComments, mark, raw, with_missing_comments},
     inventory::{is_plain, is_same_cluster},
 };
-use netsplit_model::{
+use netsplit_spec::{
     cluster::{Inventory, InventoryFile},
     document::time_span,
 };

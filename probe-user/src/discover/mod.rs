@@ -23,7 +23,7 @@ use context::Notify;
 pub(crate) use context::{Context, RealHosts};
 pub(crate) use haproxy::known_as;
 pub(crate) use merge::{Merged, OldInventory};
-use netsplit_model::{
+use netsplit_spec::{
     cluster::{Inventory, InventoryFile, Sites, Target},
     system::System,
 };

@@ -13,11 +13,12 @@ use crate::{
     agents::{GUESS, discover, refused},
     words::listed,
 };
-use netsplit_agent::host::namespace_of;
-use netsplit_model::shell;
-use netsplit_model::{
-    agent::{Discovered, FoundPatroni, PatroniChoice, RefusalReason, Refused, Request, TO_THE_END},
-    causes::in_a_line,
+use netsplit_base::{errors::in_a_line, shell};
+use netsplit_host::namespace_of;
+use netsplit_protocol::agent::{
+    Discovered, FoundPatroni, PatroniChoice, RefusalReason, Refused, Request, TO_THE_END,
+};
+use netsplit_spec::{
     cluster::{Inventory, Misplaced, Node, SshHost, Target},
     policy::{Found, Lookup},
 };

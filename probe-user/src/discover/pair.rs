@@ -3,11 +3,13 @@
 use std::{net::IpAddr, time::Duration};
 
 use super::{Context, Query, search::DiscoveredCluster, unlisted::is_same};
-use netsplit_model::{
+use netsplit_base::errors::in_a_line;
+use netsplit_protocol::{
     agent::{FoundHaproxy, Request, TO_THE_END},
-    causes::in_a_line,
-    cluster::{Inventory, InventoryFile, Node, PatroniSetup, Site, Sites, StandbySection, Timings},
     paths::{MachineFacts, PatroniFacts},
+};
+use netsplit_spec::{
+    cluster::{Inventory, InventoryFile, Node, PatroniSetup, Site, Sites, StandbySection, Timings},
     system::{System, Word},
 };
 

@@ -4,12 +4,10 @@ use std::{collections::BTreeSet, net::IpAddr};
 
 use super::Context;
 use crate::agents::{GUESS, discover};
-use netsplit_agent::host::names_of;
-use netsplit_model::{
-    agent::{Discovered, PatroniChoice, Request, TO_THE_END},
-    causes::in_a_line,
-    cluster::{Inventory, Misplaced, Node, Pod, SshHost, Target},
-};
+use netsplit_base::errors::in_a_line;
+use netsplit_host::names_of;
+use netsplit_protocol::agent::{Discovered, PatroniChoice, Request, TO_THE_END};
+use netsplit_spec::cluster::{Inventory, Misplaced, Node, Pod, SshHost, Target};
 
 /// Finds the target that leads to a machine, and asks the machine: a node that `cluster` lacks, or a machine without Patroni. Returns the
 /// reason if no target is found.

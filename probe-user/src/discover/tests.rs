@@ -4,11 +4,11 @@ use std::{sync::Mutex, time::Duration};
 
 use super::{context::Hosts, *};
 use crate::error::HostCannot;
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, Answer, Discovered, RefusalReason, Refused, Request, StopCheck},
-    cluster::{Node, Timings},
     paths::{MachineFacts, PRIMARY_SLOTS, PatroniFacts},
 };
+use netsplit_spec::cluster::{Node, Timings};
 
 /// The answers of the nodes that are up.
 #[derive(Clone)]

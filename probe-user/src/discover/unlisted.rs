@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use netsplit_model::{
-    agent::FoundHaproxy,
-    cluster::{Inventory, Node, Target},
-};
+use netsplit_protocol::agent::FoundHaproxy;
+use netsplit_spec::cluster::{Inventory, Node, Target};
 
 /// A sign of a node that Patroni does not list.
 pub(super) struct Trace {
@@ -73,7 +71,7 @@ fn slot_of(member: &str) -> String {
 mod tests {
     use super::*;
     use netsplit_fakes::haproxy_config;
-    use netsplit_model::cluster::Timings;
+    use netsplit_spec::cluster::Timings;
 
     #[test]
     fn a_node_that_patroni_did_not_list_is_named_by_others() {

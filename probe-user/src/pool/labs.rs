@@ -10,23 +10,22 @@ use std::{
 
 use super::{needs::like, room::Room};
 use crate::agents::HostConnector;
-use netsplit_judge::{
+use netsplit_base::errors::Failure;
+use netsplit_check::verdict::RunResult;
+use netsplit_lab::{Lab, LabError, LabName, Options};
+use netsplit_protocol::{agent::Connection, events::Event};
+use netsplit_report::write;
+use netsplit_run::{
     crew::{ClusterPool, Job},
     map::{self, Layout, MapPool, Survey, Surveyed},
     runner::{self, Cluster, Cutting, RunError, RunListener},
-    scenario::LabNeeds,
-    verdict::RunResult,
 };
-use netsplit_lab::{Lab, LabError, LabName, Options};
-use netsplit_model::{
-    agent::Connection,
+use netsplit_scenario::LabNeeds;
+use netsplit_spec::{
     application::Application,
-    causes::Failure,
     cluster::{Healed, Inventory, InventoryFile, Sites},
-    events::Event,
     system::Period,
 };
-use netsplit_report::write;
 
 /// The main cluster, which exists already or is a lab to be made, and extra labs for runs with other needs.
 ///
@@ -117,7 +116,7 @@ impl<'s> Labs<'s> {
     }
 
     /// Returns the kind of the main cluster, also before it is made.
-    pub(crate) fn kind(&self) -> netsplit_model::system::SystemKind {
+    pub(crate) fn kind(&self) -> netsplit_spec::system::SystemKind {
         let planned = || self.main.as_ref().map(|main| main.options.inventory().kind());
         self.main().map(Inventory::kind).or_else(planned).unwrap_or_default()
     }
@@ -326,7 +325,7 @@ fn heed(stop: &(dyn Fn() -> bool + Sync)) -> ControlFlow<()> {
 /// Converts an error with its fix to one line.
 pub(crate) fn with_help(error: LabError) -> Failure {
     match error.help() {
-        Some(help) => format!("{}; {help}", netsplit_model::causes::in_a_line(&error)).into(),
+        Some(help) => format!("{}; {help}", netsplit_base::errors::in_a_line(&error)).into(),
         None => error.into(),
     }
 }

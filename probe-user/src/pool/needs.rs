@@ -2,9 +2,9 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use netsplit_judge::scenario::LabNeeds;
 use netsplit_lab::{EtcdMembers, Options, Settings};
-use netsplit_model::cluster::lab_setting;
+use netsplit_scenario::LabNeeds;
+use netsplit_spec::cluster::lab_setting;
 
 /// Returns the options for a lab that differs from this one only in its needs. Its name says how it differs.
 pub(crate) fn like(options: &Options, needs: &LabNeeds) -> Options {
@@ -89,7 +89,7 @@ pub(crate) fn set_etcd(options: &mut Options, members: u8) {
 mod tests {
     use super::*;
     use netsplit_lab::LabName;
-    use netsplit_model::cluster::{LocalConnection, Timings};
+    use netsplit_spec::cluster::{LocalConnection, Timings};
 
     #[test]
     fn a_second_lab_differs_from_the_main_one_only_as_asked() {
@@ -123,7 +123,7 @@ mod tests {
     fn a_second_lab_of_a_system_has_the_variables_of_the_scenario() {
         let text =
             "[system]\nkind = 'commands'\nfailover = '5s'\nenv = { A = '0', B = '0' }\nserver.s.start = 's'";
-        let system = netsplit_model::system::SystemFile::parse(text, "s.toml").expect("a good file");
+        let system = netsplit_spec::system::SystemFile::parse(text, "s.toml").expect("a good file");
         let system = netsplit_lab::SystemOptions { system, set: vec!["A=1".to_owned()], file: String::new() };
         let main = Options { system: Some(system), ..Options::default() };
         let needs = LabNeeds { set: vec!["B=2".to_owned()], ..LabNeeds::default() };

@@ -11,8 +11,8 @@ use std::{
 
 use procfs::{KernelStats, process::Stat};
 
+use netsplit_base::threads::lock;
 use netsplit_host::{read_proc, read_proc_of_machine};
-use netsplit_model::lock;
 
 /// The share of the processors' time that the runs may take.
 const FULL: f64 = 0.88;

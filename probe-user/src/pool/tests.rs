@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use super::Labs;
-use netsplit_judge::{crew::ClusterPool, runner::Cutting, scenario::LabNeeds};
 use netsplit_lab::Options;
-use netsplit_model::{
-    agent::TO_THE_END,
-    cluster::{Inventory, InventoryFile, Sites},
-};
+use netsplit_protocol::agent::TO_THE_END;
+use netsplit_run::{crew::ClusterPool, runner::Cutting};
+use netsplit_scenario::LabNeeds;
+use netsplit_spec::cluster::{Inventory, InventoryFile, Sites};
 
 fn options() -> Options {
     Options { name: "never-up".parse().unwrap(), ..Options::default() }

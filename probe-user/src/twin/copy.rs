@@ -3,18 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Seen, Twin, etcd_members, node_of, route, servers, store};
-use crate::{
-    tune::model::{COMMIT, commit_waits},
-    words::listed,
-};
+use crate::words::listed;
 use netsplit_lab::{Options, Setting, Settings};
-use netsplit_model::{
-    agent::Survey,
-    cluster::{
-        HaproxyChecks, Timings,
-        lab_setting::{self, ETCD, NAMES, NODE_NAMES, NODES, POSTGRES, ROUND_TRIP, ROUTE, SITE, STORE_NAMES},
-    },
-    events::Configured,
+use netsplit_protocol::{agent::Survey, events::Configured};
+use netsplit_run::tune::model::{COMMIT, commit_waits};
+use netsplit_spec::cluster::{
+    HaproxyChecks, Timings,
+    lab_setting::{self, ETCD, NAMES, NODE_NAMES, NODES, POSTGRES, ROUND_TRIP, ROUTE, SITE, STORE_NAMES},
 };
 
 const NEVER_COPIED: &str = "the data, the load, the hardware, fsync, TLS, the distance of clients and HAProxy, and the versions of \
@@ -216,11 +211,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use netsplit_model::{
-        agent::Survey,
-        cluster::{
-            Client, EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Target, lab_setting::EtcdTimeouts,
-        },
+    use netsplit_protocol::agent::Survey;
+    use netsplit_spec::cluster::{
+        Client, EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Target, lab_setting::EtcdTimeouts,
     };
 
     #[test]
@@ -237,7 +230,7 @@ mod tests {
         survey.tags.insert("west".into(), [("nosync".into(), "true".into())].into());
         survey.withheld.insert("postgresql.parameters.archive_command".into());
         survey.round_trips = [100, 12_300, 400].map(|it| Some(Duration::from_micros(it))).into();
-        let east = netsplit_model::cluster::Site {
+        let east = netsplit_spec::cluster::Site {
             machines: vec![cluster.nodes[1].name.clone()],
             ..Default::default()
         };

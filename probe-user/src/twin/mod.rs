@@ -18,12 +18,11 @@ use crate::{
     words::listed,
 };
 pub(crate) use copy::in_words;
-use netsplit_lab::{Options, setup::find::postgres_bin_of};
-use netsplit_model::shell;
-use netsplit_model::{
-    agent::{Agent, Discovered, PatroniChoice, Refused, Request, Survey, TO_THE_END},
-    at_once,
-    causes::in_a_line,
+use netsplit_base::{errors::in_a_line, shell, threads::at_once};
+use netsplit_lab::Options;
+use netsplit_protocol::agent::{Agent, Discovered, PatroniChoice, Refused, Request, Survey, TO_THE_END};
+use netsplit_setup::find::postgres_bin_of;
+use netsplit_spec::{
     cluster::{
         HaproxyChecks, HaproxyConfig, Inventory, InventoryFile, Node, Server, Sites, Target,
         endpoint_address, lab_setting::NODE_NAMES,

@@ -1,7 +1,7 @@
 //! The settings of a twin for the way from clients to the primary. Pure.
 
 use super::Seen;
-use netsplit_model::{
+use netsplit_spec::{
     accept::Accept,
     cluster::{
         Inventory,

@@ -1,10 +1,8 @@
 //! Chooses the timeouts of a twin's etcd from those of the real members. Pure.
 
 use crate::words::listed;
-use netsplit_model::{
-    agent::Survey,
-    cluster::lab_setting::{ELECTION_TIMEOUT, EtcdTimeouts, HEARTBEAT_INTERVAL},
-};
+use netsplit_protocol::agent::Survey;
+use netsplit_spec::cluster::lab_setting::{ELECTION_TIMEOUT, EtcdTimeouts, HEARTBEAT_INTERVAL};
 
 /// A member of the real etcd.
 pub(super) struct Member {

@@ -1,10 +1,8 @@
 //! Reads clusters through a fake agent.
 
 use super::*;
-use netsplit_model::{
-    agent::{Answer, RefusalReason, StopCheck},
-    cluster::Timings,
-};
+use netsplit_protocol::agent::{Answer, RefusalReason, StopCheck};
+use netsplit_spec::cluster::Timings;
 
 /// An agent of a cluster that has got a third node, a version and another `ttl` since its inventory was written.
 struct ChangedCluster;

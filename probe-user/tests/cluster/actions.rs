@@ -2,17 +2,13 @@
 
 use std::{fs, os::unix::fs::PermissionsExt, path::Path, thread, time::Duration};
 
-use netsplit_judge::{
-    record::ZeroFrom,
-    recorder::{EVENTS_FILE, read_events},
-    scenario::ExpectationVerdict,
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::ZeroFrom;
 use netsplit_lab::Machine;
-use netsplit_model::{
-    cluster::Inventory,
-    events::{EndedBy, FaultEnded, Reverted},
-};
+use netsplit_protocol::events::{EndedBy, FaultEnded, Reverted};
+use netsplit_run::recorder::{EVENTS_FILE, read_events};
+use netsplit_scenario::ExpectationVerdict;
+use netsplit_spec::cluster::Inventory;
 use rustix::process::Signal;
 
 use crate::{
@@ -427,7 +423,7 @@ fn faults_that_someone_else_ends_make_the_run_invalid(cluster: &TestLab, folder:
     let out = folder.join("undone");
     let mut run = cluster.start(&write(folder, "undone", &text.replace("NODE", &standby.name)), &out);
     wait_for_words(&out.join(EVENTS_FILE), "\"wait 6s\"", Duration::from_mins(2));
-    netsplit_agent::cut::revert(&cluster.cuts()[0].id).unwrap();
+    netsplit_cut::cut::revert(&cluster.cuts()[0].id).unwrap();
     cluster.signal_patroni(&standby.name, Signal::CONT);
     assert!(cluster.on(&standby.name, &["ip", "link", "set", "eth0", "up"]).status().unwrap().success());
     assert_eq!(run.wait().unwrap().code(), Some(4));

@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use netsplit_judge::verdict::RunResult;
-use netsplit_model::cluster::Target;
+use netsplit_check::verdict::RunResult;
+use netsplit_spec::cluster::Target;
 use tempfile::TempDir;
 
 use crate::{

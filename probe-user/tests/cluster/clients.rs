@@ -9,15 +9,11 @@ use std::{
     time::Duration,
 };
 
-use netsplit_judge::{
-    record::ClientResult,
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::ClientResult;
 use netsplit_lab::{Machine, Options, Settings};
-use netsplit_model::{
-    clock::BootInstant,
-    cluster::{Client, Inventory},
-};
+use netsplit_spec::cluster::{Client, Inventory};
 
 use crate::{
     fixture::{TestLab, poll_until, write},

@@ -7,11 +7,9 @@ use std::{
     time::Duration,
 };
 
-use netsplit_judge::{
-    compare::{Comparison, JOURNAL, Reading},
-    verdict::RunResult,
-};
-use netsplit_model::cluster::LocalConnection;
+use netsplit_check::verdict::RunResult;
+use netsplit_run::compare::{Comparison, JOURNAL, Reading};
+use netsplit_spec::cluster::LocalConnection;
 use rustix::process::Signal;
 
 use crate::{

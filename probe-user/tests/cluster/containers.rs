@@ -2,13 +2,13 @@
 
 use std::{fs, path::Path, process::Command, thread, time::Duration};
 
-use netsplit_agent::host::within;
-use netsplit_judge::verdict::RunResult;
+use netsplit_check::verdict::RunResult;
+use netsplit_host::within;
 use netsplit_lab::hosts::{IMAGE, patroni};
-use netsplit_model::cluster::Target;
+use netsplit_spec::cluster::Target;
 use serde_json::json;
 
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 
 use crate::{
     compare::SCENARIO,

@@ -2,10 +2,8 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use netsplit_judge::{
-    record::Accepted,
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::Accepted;
 use netsplit_lab::{Machine, Settings};
 
 use crate::{

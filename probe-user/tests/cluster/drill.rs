@@ -2,13 +2,10 @@
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use netsplit_judge::{
-    causes::HarmKind,
-    record::{Rebuilt, SiteRole},
-    verdict::RunVerdict,
-};
+use netsplit_check::{causes::HarmKind, verdict::RunVerdict};
+use netsplit_history::{Rebuilt, SiteRole};
 use netsplit_lab::{Lab, Layout};
-use netsplit_model::cluster::{Inventory, InventoryFile};
+use netsplit_spec::cluster::{Inventory, InventoryFile};
 
 use crate::{
     fixture::{Name, poll_until},

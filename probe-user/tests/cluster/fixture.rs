@@ -10,10 +10,11 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{backend::datapath::Datapath, cut};
-use netsplit_judge::verdict::RunResult;
+use netsplit_check::verdict::RunResult;
+use netsplit_cut::{backend::datapath::Datapath, cut};
 use netsplit_lab::{Lab, LabName, Layout, Machine, Options};
-use netsplit_model::{cluster::Timings, cut::CutStatus};
+use netsplit_protocol::cut::CutStatus;
+use netsplit_spec::cluster::Timings;
 use rustix::process::{Signal, set_parent_process_death_signal};
 use serde::de::DeserializeOwned;
 
@@ -201,7 +202,7 @@ pub(crate) fn spawn(command: &mut Command) -> Child {
 
 /// Returns the folder with the programs of the PostgreSQL that labs use.
 pub(crate) fn postgres_bin() -> String {
-    netsplit_lab::setup::find::postgres_bin().unwrap().display().to_string()
+    netsplit_setup::find::postgres_bin().unwrap().display().to_string()
 }
 
 /// Returns a `PATH` with the real `psql`. Debian's is a Perl script that needs much more processor time.

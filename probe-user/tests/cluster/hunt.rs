@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use netsplit_judge::{hunt::HuntResult, verdict::RunResult};
+use netsplit_check::verdict::RunResult;
+use netsplit_run::hunt::HuntResult;
 
 use crate::{
     fixture::{Name, result},

@@ -9,16 +9,12 @@ use std::{
     time::Duration,
 };
 
-use netsplit_judge::{
-    record::{Figure, by_group, zero},
-    recorder::{EVENTS_FILE, read_events},
-    verdict::RunResult,
-};
-use netsplit_model::{
-    clients::{APP, NEW_CONNECTIONS},
-    clock::BootInstant,
-    events::{ClientWrite, Event, NamedWrite, WriteOutcome},
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_check::verdict::RunResult;
+use netsplit_history::{Figure, by_group, zero};
+use netsplit_protocol::events::{ClientWrite, Event, NamedWrite, WriteOutcome};
+use netsplit_run::recorder::{EVENTS_FILE, read_events};
+use netsplit_spec::clients::{APP, NEW_CONNECTIONS};
 
 use crate::{
     fixture::{path_with_postgres, result},

@@ -2,10 +2,8 @@
 
 use std::{fs, path::Path};
 
-use netsplit_judge::{
-    map::{MapHarm, MapResult, Tier},
-    scenario::Scenario,
-};
+use netsplit_run::map::{MapHarm, MapResult, Tier};
+use netsplit_scenario::Scenario;
 
 use crate::{
     fixture::{Name, result, write},

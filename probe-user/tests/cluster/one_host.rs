@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use netsplit_judge::verdict::RunVerdict;
-use netsplit_model::{
-    events::{ClientWrite, Event},
-    proof::EdgeVerdict,
-};
+use netsplit_check::verdict::RunVerdict;
+use netsplit_protocol::events::{ClientWrite, Event};
+use netsplit_spec::proof::EdgeVerdict;
 
 use crate::{
     by_hand::{HandMade, Member, target, wait_for_standbys},
@@ -31,8 +29,7 @@ expect = [{ that = "new-leader", within = "60s" }]
 fn a_cut_of_one_member_leaves_the_others_to_take_over() {
     let mut cluster = HandMade::new(&["all"]);
     cluster.start("all", "etcd");
-    let patroni =
-        netsplit_lab::setup::patroni::bin(netsplit_lab::setup::patroni::DEFAULT).unwrap().join("patroni");
+    let patroni = netsplit_setup::patroni::bin(netsplit_setup::patroni::DEFAULT).unwrap().join("patroni");
     for (offset, name) in (0..).zip(["pg0", "pg1", "pg2"]) {
         let member = Member { name, address: "127.0.0.1", offset, store: "etcd3: {host: '127.0.0.1:2379'}" };
         cluster.start_patroni("all", &patroni, &member);

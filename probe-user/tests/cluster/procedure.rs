@@ -7,7 +7,7 @@ use std::{
     process::ExitStatus,
 };
 
-use netsplit_judge::suite::SuiteResult;
+use netsplit_run::suite::SuiteResult;
 
 use crate::{
     fixture::{Name, result},

@@ -3,15 +3,13 @@
 
 use std::{path::Path, time::Duration};
 
-use netsplit_judge::{
-    record::{Accepted, Figure},
-    scenario::ExpectationVerdict,
-    suite::{SuiteResult, SuiteVerdict},
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::{Accepted, Figure};
 use netsplit_lab::LabError;
-use netsplit_model::events::GapCause;
-use netsplit_observe::SLOW_COMMAND;
+use netsplit_node::observe::SLOW_COMMAND;
+use netsplit_protocol::events::GapCause;
+use netsplit_run::suite::{SuiteResult, SuiteVerdict};
+use netsplit_scenario::ExpectationVerdict;
 
 use crate::{fixture::result, harness::happens_within, spoiled::end_test};
 
@@ -115,7 +113,7 @@ fn longest_stall(run: &RunResult) -> Option<f64> {
 
 mod tests {
     use RunVerdict::{Error, Fail, Invalid, NotAcceptable, Pass, Unknown};
-    use netsplit_judge::rebuild::rebuild;
+    use netsplit_run::rebuild::rebuild;
     use serde_json::json;
 
     use super::*;

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use netsplit_judge::{compare::Comparison, hunt::HuntResult, verdict::RunVerdict};
+use netsplit_check::verdict::RunVerdict;
+use netsplit_run::{compare::Comparison, hunt::HuntResult};
 
 use crate::{
     fixture::{Name, postgres_bin, result, write},

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use netsplit_lab::Layout;
-use netsplit_model::cluster::InventoryFile;
+use netsplit_spec::cluster::InventoryFile;
 
 use crate::{
     fixture::{Name, poll_until, write},

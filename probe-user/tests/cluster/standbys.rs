@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use netsplit_judge::{record::put_back, verdict::RunVerdict};
+use netsplit_check::verdict::RunVerdict;
+use netsplit_history::put_back;
 
 use crate::{
     clients::{assert_near, lab, longest_gap, run, sql},

@@ -2,12 +2,10 @@
 
 use std::process::Stdio;
 
-use netsplit_judge::{
-    record::TransitionKind,
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::TransitionKind;
 use netsplit_lab::{EtcdMembers, Options};
-use netsplit_model::cluster::{Client, Inventory, Node, Observer, Timings};
+use netsplit_spec::cluster::{Client, Inventory, Node, Observer, Timings};
 
 use crate::{
     fixture::{TestLab, result, write},

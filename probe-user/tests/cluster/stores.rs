@@ -2,11 +2,10 @@
 
 use std::{fs, path::Path};
 
-use netsplit_judge::{scenario::ExpectationVerdict, verdict::RunVerdict};
-use netsplit_model::{
-    cluster::{Inventory, Store},
-    events::{Event, LeaderKey, LogEntry},
-};
+use netsplit_check::verdict::RunVerdict;
+use netsplit_protocol::events::{Event, LeaderKey, LogEntry};
+use netsplit_scenario::ExpectationVerdict;
+use netsplit_spec::cluster::{Inventory, Store};
 
 use crate::{
     by_hand::{HandMade, Member, target, wait_for_standbys},
@@ -71,7 +70,7 @@ fn a_server_of_consul_is_a_peer_that_netsplit_does_not_enter() {
     let installed = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/tools-consul/conda/bin/consul");
     // The user `postgres` may be unable to enter the program's folder.
     let consul = cluster.path("consul");
-    fs::copy(netsplit_lab::setup::find::program("consul").unwrap_or(installed), &consul).unwrap();
+    fs::copy(netsplit_setup::find::program("consul").unwrap_or(installed), &consul).unwrap();
     for (number, host) in (1..).zip(["pg1", "pg2", "pg3", "store"]) {
         let role =
             if host == "store" { "-server -bootstrap" } else { "-retry-join 10.213.8.4 -retry-interval 1s" };

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_judge::suite::{JOURNAL, SuiteJournalEntry, SuiteResult, SuiteVerdict, read_journal};
+use netsplit_run::suite::{JOURNAL, SuiteJournalEntry, SuiteResult, SuiteVerdict, read_journal};
 use rustix::process::Signal;
 
 use crate::{

@@ -5,13 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use netsplit_judge::{
-    scenario::ExpectationVerdict,
-    suite::SuiteResult,
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_lab::{Lab, hosts::address};
-use netsplit_model::{
+use netsplit_run::suite::SuiteResult;
+use netsplit_scenario::ExpectationVerdict;
+use netsplit_spec::{
     cluster::{Inventory, Node, Timings},
     system::SystemFile,
 };

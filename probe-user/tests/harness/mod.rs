@@ -18,16 +18,16 @@ use std::{
 };
 
 use aya::programs::{SchedClassifier, TcAttachType};
-use netsplit_agent::{
+use netsplit_base::errors::in_a_line;
+pub use netsplit_base::threads::at_once;
+use netsplit_cut::{
     backend::{HostId, bring_up, datapath::Datapath, interfaces, kernels},
     cut::{Guard, apply, status},
-    host::within,
 };
-pub use netsplit_model::at_once;
-use netsplit_model::{
-    causes::in_a_line,
+use netsplit_host::within;
+use netsplit_protocol::cut::{BackendChoice, CutRequest, TcFlavour};
+use netsplit_spec::{
     cluster::Target,
-    cut::{BackendChoice, CutRequest, TcFlavour},
     policy::{NodePlan, Plan, PlannedRule, PortRange},
 };
 use rustix::{

@@ -218,8 +218,7 @@ fn each_shipped_partition_counts_the_lost_writes_of_all_clients() {
         folder.map(|entry| entry.unwrap().path()).filter(|it| !it.ends_with("suite.toml")).collect();
     assert!(!files.is_empty());
     for file in files {
-        let scenario =
-            netsplit_judge::scenario::Scenario::parse("s.toml", "s", &fs::read_to_string(&file).unwrap());
+        let scenario = netsplit_scenario::Scenario::parse("s.toml", "s", &fs::read_to_string(&file).unwrap());
         assert_eq!(scenario.unwrap().accept.lost_writes_anywhere(), Some(0.0), "{}", file.display());
     }
 }

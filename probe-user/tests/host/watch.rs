@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_model::at_once;
+use netsplit_base::threads::at_once;
 use rustix::{
     net::{self, AddressFamily, SocketFlags, SocketType},
     process::{Pid, Signal, kill_process},

@@ -8,18 +8,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::{
-    Local,
-    host::{Process, ProcessError, namespace_of, namespace_of_process},
-};
-use netsplit_model::{
+use netsplit_agent::Local;
+use netsplit_host::{Process, ProcessError, namespace_of, namespace_of_process};
+use netsplit_protocol::{
     agent::{
         ActionOutcome, ActionRequest, Agent, Operation, PatroniRequest, PutBack, Request, Signal, TO_THE_END,
         Via,
     },
-    cluster::{Inventory, Node, Server},
     events::EventSink,
 };
+use netsplit_spec::cluster::{Inventory, Node, Server};
 use serde_json::Value;
 
 use crate::{

@@ -3,8 +3,8 @@
 
 use std::{sync::Mutex, time::Duration};
 
-use netsplit_agent::backend::datapath::Datapath;
-use netsplit_model::cut::BackendChoice;
+use netsplit_cut::backend::datapath::Datapath;
+use netsplit_protocol::cut::BackendChoice;
 use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Compares what `netsplit doctor` reports about this kernel with what netsplit knows about all kernels.
 
-use netsplit_agent::backend::kernels::{MILESTONES, OLDEST, Release};
+use netsplit_cut::backend::kernels::{MILESTONES, OLDEST, Release};
 use serde_json::Value;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
-use netsplit_agent::backend::datapath::program_names;
+use netsplit_cut::backend::datapath::program_names;
 use serde_json::Value;
 
 use crate::{

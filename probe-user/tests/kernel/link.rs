@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::within;
+use netsplit_host::within;
 use rustix::process::Signal;
 use serde_json::json;
 

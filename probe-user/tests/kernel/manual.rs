@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use netsplit_model::at_once;
+use netsplit_base::threads::at_once;
 
 use crate::documentation::{block::Class, page, sandbox, script::Script};
 

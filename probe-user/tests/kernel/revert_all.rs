@@ -11,8 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::host::within_mounts;
-use netsplit_model::cluster::Target;
+use netsplit_host::within_mounts;
+use netsplit_spec::cluster::Target;
 use rustix::process::Signal;
 
 use crate::{

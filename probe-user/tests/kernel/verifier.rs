@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use aya::{EbpfLoader, programs::Program};
-use netsplit_agent::backend::{datapath::OBJECT, why_nft};
+use netsplit_cut::backend::{datapath::OBJECT, why_nft};
 
 use crate::harness::kernel_has;
 

@@ -8,7 +8,7 @@ use crate::documentation::page;
 fn each_function_of_the_run_is_in_its_file() {
     let text = fs::read_to_string(page::checkout().join("ARCHITECTURE.md")).unwrap();
     let section = text.split("\n## ").find(|section| section.starts_with("One run")).unwrap();
-    // A link such as [`Attempt::go`](probe-user/judge/src/runner/attempt.rs).
+    // A link such as [`Attempt::go`](probe-user/crates/run/src/runner/attempt.rs).
     let links: Vec<&str> = section.split(" | [").skip(1).collect();
     assert!(!links.is_empty());
     for link in links {

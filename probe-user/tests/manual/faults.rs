@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use netsplit_agent::backend::Capabilities;
-use netsplit_model::{
+use netsplit_cut::backend::Capabilities;
+use netsplit_protocol::cut::Backend;
+use netsplit_spec::{
     cluster::Target,
-    cut::Backend,
     policy::{
         Action, Direction, Flows, PlannedRule, Policy, Roles, ShapeKind, Targets, narrow::Narrowing, parse,
         resolve,

@@ -7,8 +7,9 @@ use std::{
     process::Command,
 };
 
-use netsplit_judge::{rebuild::rebuild, verdict::RunVerdict};
+use netsplit_check::verdict::RunVerdict;
 use netsplit_report::{suite, write};
+use netsplit_run::rebuild::rebuild;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

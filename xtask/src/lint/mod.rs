@@ -14,9 +14,9 @@ use crate::{command, conda::ACTIONLINT, failure::Failure, needs, npm};
 const OLDER: [&str; 6] = [
     ".ci/run",
     "docs/faults/meet.py",
-    "probe-user/lab/src/hosts/world.sh",
-    "probe-user/lab/src/patroni/watchdog.py",
-    "probe-user/report/src/page/script.js",
+    "probe-user/crates/lab/src/hosts/world.sh",
+    "probe-user/crates/lab/src/patroni/watchdog.py",
+    "probe-user/crates/report/src/page/script.js",
     "xtask/src/kernels/init.sh",
 ];
 

@@ -95,7 +95,7 @@ mod tests {
         let affected =
             |files: &[&str]| workspace.affected_tests(&files.iter().map(PathBuf::from).collect::<Vec<_>>());
         assert_eq!(
-            affected(&["probe-user/lab/setup/src/deleted.rs", "probe-user/src/main.rs"]),
+            affected(&["probe-user/crates/setup/src/deleted.rs", "probe-user/src/main.rs"]),
             "package(=netsplit-source) | package(=xtask) | rdeps(=netsplit-setup) | rdeps(=probe-user)"
         );
         for other in ["Cargo.lock", "docs/watch.md", "probe-user/tests/page/sample/events.jsonl", "docs/a.rs"]

@@ -9,8 +9,9 @@ use std::{
 
 use clap::ValueEnum;
 use ipnet::{IpNet, Ipv4Net};
-use netsplit_agent::cut::{Guard, apply};
-use netsplit_model::{cluster::Target, cut::BackendChoice, policy::PlannedRule};
+use netsplit_cut::cut::{Guard, apply};
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::{cluster::Target, policy::PlannedRule};
 
 use super::BASELINE;
 use crate::{

@@ -7,8 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::host::within;
-use netsplit_model::cluster::Target;
+use netsplit_host::within;
+use netsplit_spec::cluster::Target;
 use probe_ebpf::frames::{Frame, Network, Transport};
 
 use super::contender::{MISSED_PORT, PORT};

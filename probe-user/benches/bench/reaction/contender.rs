@@ -5,11 +5,9 @@ use std::{
     process::{Command, Stdio},
 };
 
-use netsplit_agent::cut::{Guard, apply, revert};
-use netsplit_model::{
-    cluster::Target,
-    cut::{BackendChoice, CutId},
-};
+use netsplit_cut::cut::{Guard, apply, revert};
+use netsplit_protocol::cut::{BackendChoice, CutId};
+use netsplit_spec::cluster::Target;
 
 use super::line::PORT;
 use crate::{

@@ -24,19 +24,21 @@ use crate::{
         revert::{packets, revert_words},
     },
 };
-use netsplit_agent::cut::watch_enforcement;
-use netsplit_judge::verdict::warnings::{UnusedRule, of_cut};
-use netsplit_model::{
+use netsplit_base::clock::wait_until;
+use netsplit_check::verdict::warnings::{UnusedRule, of_cut};
+use netsplit_cut::cut::watch_enforcement;
+use netsplit_protocol::{
     agent::{Agent, CutNodes, RefusalReason, Request, TO_THE_END},
-    clock::wait_until,
-    cluster::Target,
     cut::{Cut, CutId, CutStatus},
-    document::counted,
     events::{Payload, Unenforced},
-    policy::{WrittenRule, rule_in_words},
     traffic::{CutTraffic, CutUsage, RuleTraffic},
 };
 use netsplit_report::warnings_in_words;
+use netsplit_spec::{
+    cluster::Target,
+    document::counted,
+    policy::{WrittenRule, rule_in_words},
+};
 
 /// How long the revert waits for the last look at the cut. A silent host must not keep the others cut.
 const LAST_LOOK: Duration = Duration::from_secs(10);

@@ -16,12 +16,14 @@ use crate::{
         planned::in_force,
     },
 };
-use netsplit_judge::runner::typos_of;
-use netsplit_model::{
+use netsplit_base::clock::BootInstant;
+use netsplit_protocol::{
     agent::{Agent, Request, TO_THE_END},
-    clock::BootInstant,
-    cluster::{Inventory, Target},
     cut::{BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, mark_hidden, overriding_cuts},
+};
+use netsplit_run::runner::typos_of;
+use netsplit_spec::{
+    cluster::{Inventory, Target},
     policy::{AddressSurvey, Direction, Lookup, NodePlan, Plan, Policy, Roles, WrittenRule, too_large},
     proof::{PlannedEdge, edges_to_prove, planned_edges},
 };

@@ -2,12 +2,9 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use netsplit_model::{
-    consequence::Consequence,
-    cut::{CutId, CutStatus, HookStatus, Lapse},
-    document::counted,
-    proof::EdgeVerdict,
-};
+use netsplit_base::consequence::Consequence;
+use netsplit_protocol::cut::{CutId, CutStatus, HookStatus, Lapse};
+use netsplit_spec::{document::counted, proof::EdgeVerdict};
 
 /// A reason for which a cut is not proven.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +93,7 @@ impl fmt::Display for Flaw {
 mod tests {
     use super::*;
     use crate::cli::ExitCode;
-    use netsplit_model::proof::Edge;
+    use netsplit_spec::proof::Edge;
 
     fn part(verdicts: &[EdgeVerdict]) -> CutStatus {
         let edge = |&verdict| {

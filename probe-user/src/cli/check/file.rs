@@ -9,13 +9,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::cli::output::say;
-use netsplit_judge::scenario::PreparedScenario;
-use netsplit_judge::{
-    scenario::Scenario,
-    suite::{Suite, SuiteError, SuiteFile},
-};
-pub(super) use netsplit_model::document::FileKind;
-use netsplit_model::{
+use netsplit_run::suite::{Suite, SuiteError, SuiteFile};
+use netsplit_scenario::{PreparedScenario, Scenario};
+pub(super) use netsplit_spec::document::FileKind;
+use netsplit_spec::{
     application::Application,
     cluster::Inventory,
     document::{self, LoadError, Problem, Rejected, Table, counted, nearest},

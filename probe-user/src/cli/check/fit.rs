@@ -4,11 +4,9 @@ use std::{collections::BTreeSet, path::Path};
 
 use super::file::FileKind;
 use crate::cli::{output::say, run::applications};
-use netsplit_judge::{
-    scenario::{Impossible, PreparedScenario, Scenario},
-    suite::{Suite, SuiteError},
-};
-use netsplit_model::{
+use netsplit_run::suite::{Suite, SuiteError};
+use netsplit_scenario::{Impossible, PreparedScenario, Scenario};
+use netsplit_spec::{
     application::Application,
     cluster::{Inventory, InventoryFile, lab_setting::is_of_sites},
     document::{LoadError, Problem, Problems},

@@ -9,11 +9,10 @@ use crate::cli::{
     ExitCode,
     output::{print, print_json, say, say_error},
 };
-use netsplit_judge::{scenario::UnusablePolicy, suite::SuiteError};
-use netsplit_model::{
-    causes::in_a_line,
-    document::{LoadError, TextPosition},
-};
+use netsplit_base::errors::in_a_line;
+use netsplit_run::suite::SuiteError;
+use netsplit_scenario::UnusablePolicy;
+use netsplit_spec::document::{LoadError, TextPosition};
 
 const SCHEMA: &str = "netsplit/check/1";
 

@@ -2,8 +2,8 @@
 
 use super::Args;
 use crate::{cli::run::PolicyFile, pool::like};
-use netsplit_judge::compare::{Factor, Variant, variants_of_text};
-use netsplit_model::{cluster::Inventory, policy::Protocol};
+use netsplit_run::compare::{Factor, Variant, variants_of_text};
+use netsplit_spec::{cluster::Inventory, policy::Protocol};
 
 /// Returns what is varied, and the variants.
 pub(super) fn plan(args: &Args, text: &str) -> miette::Result<(Vec<Factor>, Vec<Variant>)> {

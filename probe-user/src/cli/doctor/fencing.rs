@@ -2,10 +2,8 @@
 
 use std::net::IpAddr;
 
-use netsplit_model::{
-    agent::{Ability, Agent, CheckResult, FoundMachine, Request, TO_THE_END},
-    cluster::{Inventory, Node, Target},
-};
+use netsplit_protocol::agent::{Ability, Agent, CheckResult, FoundMachine, Request, TO_THE_END};
+use netsplit_spec::cluster::{Inventory, Node, Target};
 
 pub(super) fn check(cluster: &Inventory, agent: &dyn Agent) -> Vec<CheckResult> {
     if !cluster.is_fencing() {

@@ -2,13 +2,12 @@
 
 use std::{sync::mpsc::Receiver, time::Duration};
 
-use netsplit_judge::record::Checkup;
-use netsplit_model::{
+use netsplit_history::Checkup;
+use netsplit_protocol::{
     agent::{Ability, Agent, CheckResult, Risk},
-    cluster::Inventory,
     events::Event,
-    system::SystemKind,
 };
+use netsplit_spec::{cluster::Inventory, system::SystemKind};
 
 const WHAT: &str = "health";
 

@@ -5,11 +5,9 @@ use std::fmt::Write as _;
 use comfy_table::{Cell, Table};
 
 use super::joined;
-use netsplit_agent::backend::kernels::{MILESTONES, Milestone};
-use netsplit_model::{
-    agent::{Ability, CheckResult, Risk},
-    consequence::Consequence,
-};
+use netsplit_base::consequence::Consequence;
+use netsplit_cut::backend::kernels::{MILESTONES, Milestone};
+use netsplit_protocol::agent::{Ability, CheckResult, Risk};
 use netsplit_report::table::ruled;
 
 /// Returns the conclusion, and each problem with its fix.

@@ -5,7 +5,7 @@ use std::iter::once;
 use comfy_table::Row;
 
 use crate::words::listed;
-use netsplit_model::explain::{Cell, Matrix, Party, Reachability};
+use netsplit_protocol::explain::{Cell, Matrix, Party, Reachability};
 use netsplit_report::table::columns;
 
 /// Returns the matrix before and after as text, at most `width` columns wide, without a newline at its end.
@@ -47,9 +47,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use netsplit_model::{
+    use netsplit_protocol::explain::{parties, reach};
+    use netsplit_spec::{
         cluster::{Inventory, Target},
-        explain::{parties, reach},
         policy::{Plan, PlannedRule, Roles, Targets, parse, resolve},
     };
 

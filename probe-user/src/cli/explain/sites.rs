@@ -6,15 +6,17 @@ use comfy_table::Row;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use netsplit_model::{
-    cluster::{Host, HostRuns, Inventory, Sites},
+use netsplit_protocol::{
     events::CutLink,
     explain::{links, parties_of},
+};
+use netsplit_report::table::columns;
+use netsplit_spec::{
+    cluster::{Host, HostRuns, Inventory, Sites},
     policy::{Plan, Roles},
     system::Word,
     tables::CompileError,
 };
-use netsplit_report::table::columns;
 
 /// What happens to packets, by the sending site and then by the receiving one.
 #[derive(JsonSchema, Serialize)]

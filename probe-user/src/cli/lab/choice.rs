@@ -3,7 +3,7 @@
 use super::report;
 use crate::{pool::set_etcd, twin::Twin};
 use netsplit_lab::{EtcdMembers, LabName, Options, Settings, SystemOptions};
-use netsplit_model::cluster::{LocalConnection, Timings, lab_setting};
+use netsplit_spec::cluster::{LocalConnection, Timings, lab_setting};
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(in crate::cli) enum Preset {

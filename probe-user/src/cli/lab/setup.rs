@@ -9,9 +9,9 @@ use crate::{
     cli::{examples, interrupt::Interrupt},
     error::HostCannot,
 };
-use netsplit_lab::setup::{Installer, Needs, SetupError, System, patroni};
-use netsplit_model::cluster::lab_setting;
-use netsplit_model::shell;
+use netsplit_base::shell;
+use netsplit_setup::{Installer, Needs, SetupError, System, patroni};
+use netsplit_spec::cluster::lab_setting;
 
 /// Install the servers that a lab runs: PostgreSQL, etcd, HAProxy, Patroni, pgbouncer, keepalived and dnsmasq.
 ///

@@ -10,10 +10,12 @@ use crate::{
         output::{Format, width},
     },
 };
-use netsplit_judge::record::Checkup;
+use netsplit_base::consequence::Consequence;
+use netsplit_history::Checkup;
 use netsplit_lab::{HostStatus, Lab, LabStatus, ProxyServer};
-use netsplit_model::{consequence::Consequence, events::EventSink, secrets::KNOWN};
+use netsplit_protocol::events::EventSink;
 use netsplit_report::table::ruled;
+use netsplit_spec::secrets::KNOWN;
 
 /// How long the cluster may lack something. A standby that stands still shows within this time.
 const PATIENCE: Duration = Duration::from_secs(4);

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use crate::cli::{cluster::report, examples};
+use netsplit_base::shell;
 use netsplit_lab::{Setting, SystemOptions};
-use netsplit_model::shell;
-use netsplit_model::{
+use netsplit_spec::{
     cluster::lab_setting::{SITES, SITES_ROUND_TRIP},
     document::{LoadError, list_of},
     system::{System, SystemFile},

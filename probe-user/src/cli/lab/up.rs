@@ -10,7 +10,7 @@ use miette::IntoDiagnostic;
 use super::{ExitCode, LabChoice, LikeArgs, Preset, SystemArgs, print, report, say};
 use crate::cli::{interrupt::Interrupt, run::ProgressOutput};
 use netsplit_lab::{EtcdMembers, Lab, LabError, LabName, LabProgress, Settings};
-use netsplit_model::cluster::LocalConnection;
+use netsplit_spec::cluster::LocalConnection;
 
 /// Start PostgreSQL nodes under Patroni, etcd and HAProxy, each in its own network namespace.
 ///

@@ -2,7 +2,7 @@
 
 use crate::cli::output::say;
 use netsplit_lab::Options;
-use netsplit_model::{
+use netsplit_spec::{
     cluster::{Timings, lab_setting},
     document::nearest,
 };

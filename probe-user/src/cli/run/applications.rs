@@ -9,16 +9,12 @@ use crate::{
     cli::output::say,
     words::listed,
 };
+use netsplit_base::{private::Owner, shell};
 use netsplit_host::script;
-use netsplit_judge::folder::APPLICATIONS;
-use netsplit_judge::scenario::Impossible;
-use netsplit_model::{
-    agent::{NamespaceId, Refused, Request, TO_THE_END},
-    application::Application,
-    cluster::Inventory,
-    secrets::KNOWN,
-};
-use netsplit_model::{private::Owner, shell};
+use netsplit_protocol::agent::{NamespaceId, Refused, Request, TO_THE_END};
+use netsplit_run::folder::APPLICATIONS;
+use netsplit_scenario::Impossible;
+use netsplit_spec::{application::Application, cluster::Inventory, secrets::KNOWN};
 
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct ApplicationArgs {
@@ -154,7 +150,7 @@ pub(in crate::cli) fn say_how_to_repeat(all: &[Application]) {
 pub(super) mod tests {
     use super::*;
     use crate::cli::run::briefing::tests::cluster;
-    use netsplit_judge::scenario::Scenario;
+    use netsplit_scenario::Scenario;
 
     pub(crate) fn shop(text: &str) -> Application {
         Application::parse("shop.toml", "/srv/shop.toml".into(), text).unwrap()

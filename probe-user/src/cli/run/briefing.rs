@@ -21,21 +21,23 @@ use crate::{
     },
     words::listed,
 };
-use netsplit_judge::{
-    runner::{Connect, Cutting, needs_rehearsal, observer_warning, rehearse, rehearse_steps, typos_of},
-    scenario::{BriefAction, BriefStep, Briefing, PreparedScenario},
-};
-use netsplit_model::clients::BESIDE;
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, Refused, Request, StopCheck, TO_THE_END},
+    events::EventSink,
+};
+use netsplit_report::table::columns;
+use netsplit_run::runner::{
+    Connect, Cutting, needs_rehearsal, observer_warning, rehearse, rehearse_steps, typos_of,
+};
+use netsplit_scenario::{BriefAction, BriefStep, Briefing, PreparedScenario};
+use netsplit_spec::{
     application::Application,
+    clients::BESIDE,
     cluster::{Inventory, Target},
     document::list_of,
-    events::EventSink,
     policy::{Lookup, Roles},
     system::{System, SystemFacts},
 };
-use netsplit_report::table::columns;
 
 const WRITES: &str = "up to ten rows a second from each client, to a table of its own in the schema `netsplit` of the database";
 
@@ -409,7 +411,7 @@ fn summary(dry_run: &DryRun, cluster: &Inventory) -> Vec<String> {
 pub(super) mod tests {
     use super::*;
     use crate::cli::schema::tests::assert_fits;
-    use netsplit_model::cluster::{Node, Timings};
+    use netsplit_spec::cluster::{Node, Timings};
 
     fn sample() -> DryRun {
         let action = |node: &str, what: &str| BriefAction {
@@ -504,7 +506,7 @@ pub(super) mod tests {
             ("pause = 'patroni', node = '@leader'", "  pause Patroni on @leader (now pg1)"),
         ] {
             std::fs::write(&file, format!("title = 't'\nexpect = []\nstep = [{{ {step} }}]")).unwrap();
-            let suite = netsplit_judge::suite::Suite::load(std::slice::from_ref(&file)).unwrap();
+            let suite = netsplit_run::suite::Suite::load(std::slice::from_ref(&file)).unwrap();
             let said = steps(&DryRun::of(suite.scenarios(), &cluster, Roles::led_by(Some("pg1"))));
             assert!(said.len() == 1 && said[0].contains(line), "{said:?}");
         }

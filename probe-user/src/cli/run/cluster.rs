@@ -18,15 +18,12 @@ use crate::{
     },
     pool::{Labs, like},
 };
-use netsplit_judge::{
-    runner::Cutting,
-    scenario::{LabNeeds, PreparedScenario},
-};
 use netsplit_lab::{EtcdMembers, Lab, LabName, Occupied, Options, Setting, Settings};
-use netsplit_model::{
-    agent::Agent,
+use netsplit_protocol::{agent::Agent, cut::BackendChoice};
+use netsplit_run::runner::Cutting;
+use netsplit_scenario::{LabNeeds, PreparedScenario};
+use netsplit_spec::{
     cluster::{Inventory, InventoryFile, LocalConnection, lab_setting},
-    cut::BackendChoice,
     secrets::KNOWN,
 };
 

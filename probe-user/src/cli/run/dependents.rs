@@ -5,11 +5,9 @@ use crate::{
     agents::{reachable, refused},
     cli::output::say,
 };
-use netsplit_judge::scenario::PreparedScenario;
-use netsplit_model::{
-    agent::{Ability, Agent, CheckResult, Request, TO_THE_END},
-    cluster::Inventory,
-};
+use netsplit_protocol::agent::{Ability, Agent, CheckResult, Request, TO_THE_END};
+use netsplit_scenario::PreparedScenario;
+use netsplit_spec::cluster::Inventory;
 
 /// Fails if the inventory's clients would disturb a dependent, and warns of what a failover would break. `agent` is connected to the cluster.
 pub(in crate::cli) fn refuse_harm_to_dependents(

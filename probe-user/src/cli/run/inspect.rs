@@ -10,11 +10,11 @@ use crate::{
     agents::refused,
     cli::{doctor::joined, exit::Interrupted, output::say},
 };
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Ability, Agent, CheckResult, Request, StopCheck, TO_THE_END},
-    cluster::{Inventory, Timings},
     events::Configured,
 };
+use netsplit_spec::cluster::{Inventory, Timings};
 
 /// Tries what a run needs of a cluster that netsplit did not make, and says what the runs will do without. Fails if no run can begin.
 ///
@@ -54,7 +54,7 @@ fn recovered(
     let (began, patience, mut told) = (Instant::now(), cluster.detection(), None);
     while !stop() {
         let findings: Vec<CheckResult> = agent.call(Request::Inspect, TO_THE_END).map_err(refused)?;
-        let findings = netsplit_model::secrets::KNOWN.now().in_data(findings);
+        let findings = netsplit_spec::secrets::KNOWN.now().in_data(findings);
         let missing = joined(findings.iter().filter(|finding| finding.verdict == Ability::Missing));
         let order = |one: &CheckResult| match &*one.what {
             // It lasts until an operator ends it.
@@ -121,10 +121,8 @@ mod tests {
 
     use super::*;
     use crate::cli::{ExitCode, run::briefing::tests::cluster};
-    use netsplit_model::{
-        agent::{Answer, Refused},
-        lock,
-    };
+    use netsplit_base::threads::lock;
+    use netsplit_protocol::agent::{Answer, Refused};
 
     /// The first answer has these findings, and all later ones have none.
     struct Recovers(Mutex<Vec<CheckResult>>);

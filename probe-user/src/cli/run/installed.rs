@@ -5,9 +5,10 @@ use crate::{
     error::HostCannot,
     pool::{like, with_help},
 };
-use netsplit_judge::{scenario::PreparedScenario, suite::Suite};
 use netsplit_lab::Options;
-use netsplit_model::{cluster::lab_setting, system::System};
+use netsplit_run::suite::Suite;
+use netsplit_scenario::PreparedScenario;
+use netsplit_spec::{cluster::lab_setting, system::System};
 
 /// Leaves out the scenarios whose `[lab]` needs Patroni or a program that is not there, and names them. Fails if the `main` lab lacks a program, or
 /// if no scenario is left.

@@ -4,8 +4,8 @@ use crate::cli::{
     ExitCode,
     output::{Format, width},
 };
-use netsplit_judge::suite::{Outline, Suite};
 use netsplit_report::table::columns;
+use netsplit_run::suite::{Outline, Suite};
 
 pub(super) fn list(suite: &Suite, format: Format) -> miette::Result<ExitCode> {
     let outline = Outline::of(suite, 1, 1);
@@ -31,10 +31,8 @@ fn in_words(outline: &Outline, width: u16) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_judge::{
-        scenario::Row,
-        suite::{ScenarioOutline, SectionOutline},
-    };
+    use netsplit_run::suite::{ScenarioOutline, SectionOutline};
+    use netsplit_scenario::Row;
 
     #[test]
     fn ids_rows_and_titles() {

@@ -8,9 +8,9 @@ use crate::{
     agents::{refused, roles_of},
     cli::apply::span,
 };
-use netsplit_judge::map::{LeaderEvent, PolicyRun};
-use netsplit_model::shell;
-use netsplit_model::{
+use netsplit_base::shell;
+use netsplit_run::map::{LeaderEvent, PolicyRun};
+use netsplit_spec::{
     cluster::Inventory,
     policy::{self, Policy, Role},
 };

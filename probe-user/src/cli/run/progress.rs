@@ -9,13 +9,12 @@ use std::{
 use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::cli::output::{colors, painted, say, shown};
-use netsplit_judge::{
-    record::Transition,
-    runner::{RunListener, RunNotice},
-    scenario::Scenario,
-};
-use netsplit_model::{clock::BootInstant, system::SystemKind};
+use netsplit_base::clock::BootInstant;
+use netsplit_history::Transition;
 use netsplit_report::{Line, Paint, Tone, is_main, line_of, signed};
+use netsplit_run::runner::{RunListener, RunNotice};
+use netsplit_scenario::Scenario;
+use netsplit_spec::system::SystemKind;
 
 /// The output on stderr.
 pub(in crate::cli) struct ProgressOutput {
@@ -45,7 +44,7 @@ impl ProgressOutput {
     }
 
     /// Prints the warnings of a run that has ended, below its line.
-    pub(in crate::cli) fn say_warnings(&self, run: Option<&netsplit_judge::verdict::RunResult>) {
+    pub(in crate::cli) fn say_warnings(&self, run: Option<&netsplit_check::verdict::RunResult>) {
         for sentence in
             netsplit_report::warnings_in_words(run.iter().flat_map(|run| run.assessment().warnings()))
         {

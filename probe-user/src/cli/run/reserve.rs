@@ -10,17 +10,16 @@ use crate::{
     pool::Labs,
     words::listed,
 };
-use netsplit_agent::scripts_left;
+use netsplit_base::{clock::BootInstant, errors::in_a_line};
 use netsplit_fleet::this_run;
-use netsplit_judge::crew::ClusterPool;
 use netsplit_lab::{Lab, LabName, Layout};
-use netsplit_model::{
+use netsplit_node::act::scripts_left;
+use netsplit_protocol::{
     agent::{Agent, CheckResult, Request, StopCheck, TO_THE_END},
-    causes::in_a_line,
-    clock::BootInstant,
-    cluster::{Inventory, Target, healing_patience},
     cut::CutStatus,
 };
+use netsplit_run::crew::ClusterPool;
+use netsplit_spec::cluster::{Inventory, Target, healing_patience};
 
 /// Connects to the existing cluster, if there is one, and reserves it until the returned agent is dropped. Fails if another run uses
 /// the cluster, if a cut is in force there, or if it [lacks](inspect) what a run needs. Returns no agent for a lab, which has a lock of
@@ -113,7 +112,7 @@ fn in_force(cuts: &[CutStatus], cluster: &Inventory, now: BootInstant) -> (Strin
 mod tests {
     use super::*;
     use crate::agents::namespace_of;
-    use netsplit_model::cluster::{LabFacts, LocalConnection, Node, Timings};
+    use netsplit_spec::cluster::{LabFacts, LocalConnection, Node, Timings};
 
     fn cluster(places: &[&str]) -> Inventory {
         let nodes = (1..).zip(places).map(|(last, place)| {

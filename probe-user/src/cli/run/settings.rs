@@ -10,10 +10,10 @@ use crate::{
     agents::{agent_on, discover},
     cli::output::say,
 };
-use netsplit_judge::scenario::PreparedScenario;
-use netsplit_model::{
-    agent::{Agent, Discovered, PatroniChoice},
-    causes::in_a_line,
+use netsplit_base::errors::in_a_line;
+use netsplit_protocol::agent::{Agent, Discovered, PatroniChoice};
+use netsplit_scenario::PreparedScenario;
+use netsplit_spec::{
     cluster::{Inventory, Node, PatroniSetup},
     document::list_of,
 };
@@ -106,8 +106,8 @@ mod tests {
 
     use super::*;
     use crate::cli::ExitCode;
-    use netsplit_judge::scenario::Scenario;
-    use netsplit_model::cluster::{LocalConnection, Target, Timings};
+    use netsplit_scenario::Scenario;
+    use netsplit_spec::cluster::{LocalConnection, Target, Timings};
 
     #[test]
     fn only_missing_settings_are_taken_from_patroni() {

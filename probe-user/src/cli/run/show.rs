@@ -7,12 +7,10 @@ use crate::cli::{
     output::{Format, print_summary, say, width},
     wrap::height,
 };
-use netsplit_judge::{
-    suite::{SuiteResult, SuiteVerdict},
-    verdict::{RunResult, RunVerdict},
-};
-use netsplit_model::{consequence::Consequence, shell};
+use netsplit_base::{consequence::Consequence, shell};
+use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_report::{Paint, closing, first_screen, suite};
+use netsplit_run::suite::{SuiteResult, SuiteVerdict};
 
 /// Prints a result on stdout, and the paths of its reports on stderr. `draw` makes what stands before the summary.
 pub(in crate::cli) fn show(

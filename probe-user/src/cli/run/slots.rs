@@ -5,10 +5,10 @@ use crate::{
     agents::{reachable, refused},
     words::listed,
 };
-use netsplit_judge::scenario::{PreparedScenario, Step};
-use netsplit_model::{
+use netsplit_protocol::agent::{Ability, Agent, CheckResult, Request, Slots, TO_THE_END};
+use netsplit_scenario::{PreparedScenario, Step};
+use netsplit_spec::{
     accept::{ANY, Accept, Limit},
-    agent::{Ability, Agent, CheckResult, Request, Slots, TO_THE_END},
     cluster::Inventory,
     document::in_a_row,
 };
@@ -128,8 +128,8 @@ mod tests {
 
     use super::*;
     use crate::cli::run::briefing::tests::cluster;
-    use netsplit_judge::scenario::Scenario;
-    use netsplit_model::agent::{Answer, Refused, StopCheck};
+    use netsplit_protocol::agent::{Answer, Refused, StopCheck};
+    use netsplit_scenario::Scenario;
 
     /// A cluster in which pg2 lacks two slots of pg1.
     struct TwoSlots;

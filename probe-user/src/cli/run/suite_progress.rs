@@ -4,14 +4,15 @@ use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use super::progress::ProgressOutput;
 use crate::words::listed;
-use netsplit_judge::{
+use netsplit_base::clock::BootInstant;
+use netsplit_check::verdict::{RunVerdict, figures::in_a_line};
+use netsplit_report::{Paint, Tone, suite::run_tone, warnings_beside};
+use netsplit_run::{
     crew::{CrewListener, CrewNotice, Forecast, about},
     runner::RunNotice,
     suite::{Suite, judge},
-    verdict::{RunVerdict, figures::in_a_line},
 };
-use netsplit_model::{clock::BootInstant, cluster::Healed, system::SystemKind};
-use netsplit_report::{Paint, Tone, suite::run_tone, warnings_beside};
+use netsplit_spec::{cluster::Healed, system::SystemKind};
 
 /// A line for each finished scenario. On a terminal, a bar below them shows the current step.
 pub(super) struct SuiteProgress {

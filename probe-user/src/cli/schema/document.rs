@@ -4,16 +4,16 @@ use serde_json::{Map, Value};
 
 use super::{meanings::with_meanings, shared::with_shared_definitions, spelling::with_all_spellings};
 use crate::cli::{apply, check, doctor, explain, run, status, watch};
-use netsplit_judge::{
-    compare, hunt, map, scenario,
-    suite::{Outline, SuiteFile, SuiteJournalEntry, SuiteResult},
-    verdict::RunResult,
-};
+use netsplit_check::verdict::RunResult;
 use netsplit_lab::LabStatus;
-use netsplit_model::{
+use netsplit_protocol::events::Event;
+use netsplit_run::{
+    compare, hunt, map,
+    suite::{Outline, SuiteFile, SuiteJournalEntry, SuiteResult},
+};
+use netsplit_spec::{
     application,
     cluster::{Inventory, SiteTables},
-    events::Event,
     policy::{self, PrintedPlan},
     schema::{read, written},
     system::SystemFile,
@@ -53,7 +53,7 @@ pub(super) fn documents() -> Vec<Document> {
     let file = |name, title, make: fn() -> Value| Document { name, title, make, is_for_people: true };
     vec![
         file("policy", "A netsplit policy", policy::schema::policy),
-        file("scenario", "A netsplit scenario", scenario::schema),
+        file("scenario", "A netsplit scenario", netsplit_scenario::schema),
         file("suite", "A netsplit suite (suite.toml)", read::<SuiteFile>),
         file("inventory", "A netsplit inventory", inventory),
         file("system", "A netsplit system (--system FILE)", read::<SystemFile>),

@@ -4,7 +4,7 @@
 
 use serde_json::{Map, Value, json};
 
-use netsplit_model::{document::SYNONYMS, schema::any_case};
+use netsplit_spec::{document::SYNONYMS, schema::any_case};
 
 /// The keywords that describe a field to people. They stay at the field, outside of its choices.
 const NOTES: [&str; 3] = ["description", "default", "examples"];

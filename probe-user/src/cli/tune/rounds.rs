@@ -6,23 +6,23 @@ use crate::{
     cli::{compare::in_words, output::not_removed, run::ProgressOutput},
     error::HostCannot,
     pool::{Labs, pools},
+};
+use netsplit_base::{clock::in_seconds, threads::at_once};
+use netsplit_history::Figures;
+use netsplit_lab::Options;
+use netsplit_report::tune::row::{name_of, outage_in_words};
+use netsplit_run::{
+    compare::{self, Comparison, ComparisonSettings},
+    crew::{CrewListener, CrewNotice, LabWork},
+    journal::Journal,
+    runner::{Cutting, Logs},
     tune::{
         Entry, Question,
         faults::{Case, outcomes},
         model::{Candidate, real},
-        row::{name_of, outage_in_words},
         search::{Next, Search},
     },
 };
-use netsplit_judge::{
-    compare::{self, Comparison, ComparisonSettings},
-    crew::{CrewListener, CrewNotice, LabWork},
-    journal::Journal,
-    record::Figures,
-    runner::{Cutting, Logs},
-};
-use netsplit_lab::Options;
-use netsplit_model::{at_once, clock::in_seconds};
 
 /// After so many rounds in a row without a decided run, another one would not help.
 const IN_VAIN: u32 = 2;

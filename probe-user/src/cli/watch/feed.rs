@@ -20,17 +20,16 @@ use crate::{
     cli::{cluster::partly_located, output::say, run::refuse_harm_to_dependents},
     error::HostCannot,
 };
+use netsplit_base::{clock::BootInstant, errors::in_a_line};
 use netsplit_fleet::kubernetes::{ApiWatch, PodLogs, SeenAddresses};
-use netsplit_judge::record::Transition;
-use netsplit_judge::runner::OutputFilter;
-use netsplit_model::{
+use netsplit_history::Transition;
+use netsplit_protocol::{
     agent::{Agent, NamespaceId, RefusalReason, Refused, Request, TO_THE_END, Watching},
-    causes::in_a_line,
-    clock::BootInstant,
-    cluster::{Inventory, Node, Observer, PodAddresses, Target},
     events::{Event, EventSink, Source, Trouble},
 };
 use netsplit_report::screen::{ClusterState, Now};
+use netsplit_run::runner::OutputFilter;
+use netsplit_spec::cluster::{Inventory, Node, Observer, PodAddresses, Target};
 
 /// How long the end of a watch waits for what is undecided, such as a standby that has not moved yet, or the next write.
 const LAST_LOOK: Duration = Duration::from_secs(4);
@@ -141,7 +140,7 @@ impl Feed {
         if let Some(observers) = &mut self.observers {
             observers.follow(&mut self.seen, now);
         }
-        let secrets = netsplit_model::secrets::KNOWN.now();
+        let secrets = netsplit_spec::secrets::KNOWN.now();
         for event in self.events.try_iter().flat_map(|event| self.filter.kept(event)) {
             self.silent.take(event.masked(&secrets), now.boot);
         }
@@ -291,7 +290,7 @@ fn cannot(error: Refused) -> miette::Report {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_model::cluster::Timings;
+    use netsplit_spec::cluster::Timings;
 
     #[test]
     fn the_outside_view_is_not_taken_from_a_stopped_container() {

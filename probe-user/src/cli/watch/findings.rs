@@ -2,17 +2,13 @@
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use netsplit_judge::record::{Checkup, Coverage, Digest, Transition, TransitionKind, View, in_order};
-use netsplit_model::{
-    accept::Limit,
-    clients::APP,
+use netsplit_base::{
     clock::{BootInstant, in_seconds},
-    cluster::Inventory,
     consequence::Consequence,
-    document::list_of,
-    events::{ClientTrouble, Event, EventKind, Watched},
-    system::Word,
 };
+use netsplit_history::{Checkup, Coverage, Digest, Transition, TransitionKind, View, in_order};
+use netsplit_protocol::events::{ClientTrouble, Event, EventKind, Watched};
+use netsplit_spec::{accept::Limit, clients::APP, cluster::Inventory, document::list_of, system::Word};
 
 /// One reason why a watch does not end with exit code 0.
 #[derive(Debug, PartialEq)]
@@ -214,11 +210,9 @@ fn unjudged_limits(cluster: &Inventory, writes: bool) -> Vec<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_judge::record::{
-        story::{Story, boot},
-        transitions,
-    };
-    use netsplit_model::events::{GapCause, Inside, InsideState, Source};
+    use netsplit_history::transitions;
+    use netsplit_protocol::events::{GapCause, Inside, InsideState, Source};
+    use netsplit_stories::{Story, boot};
 
     #[test]
     fn each_kind_of_finding_has_its_consequence() {

@@ -11,15 +11,16 @@ use std::{
 };
 
 use crate::agents::hosts_of;
+use netsplit_base::threads::{at_once, lock};
 use netsplit_fleet::{FleetMember, kubernetes::SeenAddresses};
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{RefusalReason, Refused, Request, TO_THE_END, Watching},
-    at_once,
-    clients::ClusterIdentity,
-    cluster::{Inventory, Observer, PodAddresses, Target},
     cut::CutStatus,
     events::EventSink,
-    lock,
+};
+use netsplit_spec::{
+    clients::ClusterIdentity,
+    cluster::{Inventory, Observer, PodAddresses, Target},
 };
 
 /// The interval for reading the cuts and checking the namespace.

@@ -17,8 +17,8 @@ use super::{
     feed::{Feed, now},
 };
 use crate::cli::{interrupt::Interrupt, output::say};
-use netsplit_judge::record::Transition;
-use netsplit_model::visible::visible;
+use netsplit_base::visible::visible;
+use netsplit_history::Transition;
 use netsplit_report::{
     Line, line_of,
     screen::{ClusterState, CutRow, Now, ScreenLook},

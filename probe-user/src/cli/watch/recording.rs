@@ -25,22 +25,22 @@ use crate::{
     },
     pool::write_reports,
 };
+use netsplit_base::{clock::BootInstant, errors::in_a_line, threads::at_once};
 use netsplit_fleet::{Fleet, FleetMember};
-use netsplit_judge::{
-    folder::ResultKind,
-    runner::{Cluster, Connect, Cutting, Logs, RunListener, RunNotice, run},
-    scenario::{PreparedScenario, Scenario},
-};
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, RefusalReason, Refused, Request, TO_THE_END},
-    at_once,
-    causes::in_a_line,
-    clock::BootInstant,
-    cluster::{Inventory, InventoryFile, Node, Observer, Sites, Target},
     events::{Event, EventSink, Recording, Source, Trouble},
-    policy::Roles,
 };
 use netsplit_report::closing;
+use netsplit_run::{
+    folder::ResultKind,
+    runner::{Cluster, Connect, Cutting, Logs, RunListener, RunNotice, run},
+};
+use netsplit_scenario::{PreparedScenario, Scenario};
+use netsplit_spec::{
+    cluster::{Inventory, InventoryFile, Node, Observer, Sites, Target},
+    policy::Roles,
+};
 
 /// Records until the view ends, and returns the exit code.
 pub(super) fn record(

@@ -2,11 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use netsplit_model::{
-    clock::BootInstant,
-    cluster::{Inventory, Target},
-    events::{Event, EventKind, HeldAddresses, InsideState, Writable},
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_protocol::events::{Event, EventKind, HeldAddresses, InsideState, Writable};
+use netsplit_spec::cluster::{Inventory, Target};
 
 /// A host answers once a second.
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
@@ -155,12 +153,11 @@ fn unknown_after(last_word: &Event) -> Event {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_judge::record::{TransitionKind, story::boot};
-    use netsplit_model::{
-        cluster::{Node, Timings},
-        events::{EtcdState, OfKind, Source},
-    };
+    use netsplit_history::TransitionKind;
+    use netsplit_protocol::events::{EtcdState, OfKind, Source};
     use netsplit_report::screen::ClusterState;
+    use netsplit_spec::cluster::{Node, Timings};
+    use netsplit_stories::boot;
 
     /// Returns when the live view raises an alarm. `db1` claims something at 0 s and never takes it back, and `db2` claims it at 20 s.
     fn alarms(claim: &impl OfKind, is_db1_heard: impl Fn(u8) -> bool) -> Vec<u8> {

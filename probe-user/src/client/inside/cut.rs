@@ -10,14 +10,14 @@ use tokio::{
 };
 
 use crate::client::job::{Action, Job, Trouble};
-use netsplit_agent::{
+use netsplit_base::errors::in_a_line;
+use netsplit_cut::{
     backend::{CutError, Enforcer, Meter, Nft},
     cut::{Ready, revert},
 };
-use netsplit_model::{
-    causes::in_a_line,
+use netsplit_protocol::cut::{BackendChoice, CutId, CutRequest, DEFAULT_LEASE, TcFlavour};
+use netsplit_spec::{
     cluster::Target,
-    cut::{BackendChoice, CutId, CutRequest, DEFAULT_LEASE, TcFlavour},
     policy::{self, NodePlan, Plan, PlannedRule, PortRange},
 };
 

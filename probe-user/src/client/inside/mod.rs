@@ -23,7 +23,7 @@ use tokio::{
 use super::job::{Job, Seen, Trouble};
 use controller::Controller;
 use netsplit_host::block_on;
-use netsplit_observe::tcp::sockets;
+use netsplit_node::observe::tcp::sockets;
 
 /// Does the controller's job. Call it before any thread starts: only then can a process enter a user namespace.
 pub(crate) fn serve() -> io::Result<()> {

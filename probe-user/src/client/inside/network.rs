@@ -20,10 +20,10 @@ use rustix::{
 };
 
 use crate::client::job::Trouble;
-use netsplit_agent::backend::bring_up;
+use netsplit_base::errors::in_a_line;
+use netsplit_cut::backend::bring_up;
 use netsplit_host::netlink::ask;
-use netsplit_model::causes::in_a_line;
-use netsplit_observe::tcp::sockets::{file_of, setting};
+use netsplit_node::observe::tcp::sockets::{file_of, setting};
 
 /// A new network starts with Linux's defaults for these. They count for IPv6, too.
 const SETTINGS: [&str; 9] = [

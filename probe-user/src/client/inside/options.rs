@@ -7,7 +7,7 @@ use std::{
 
 use libc::{c_int, sock_filter, sock_fprog, socklen_t};
 
-pub(super) use netsplit_observe::tcp::sockets::numbers;
+pub(super) use netsplit_node::observe::tcp::sockets::numbers;
 
 /// Returns how many packets a socket has discarded (`SK_MEMINFO_DROPS`).
 pub(super) fn drops(socket: impl AsFd) -> io::Result<u32> {

@@ -8,7 +8,7 @@ use tokio::{
     time::timeout,
 };
 
-use netsplit_model::visible::in_short;
+use netsplit_base::visible::in_short;
 
 const KEPT_BYTES: usize = 8192;
 const LONGEST_LINE: usize = 240;

@@ -23,8 +23,8 @@ use tokio::{process::Command, task::spawn_local};
 
 use super::output::Tail;
 use crate::client::job::Trouble;
+use netsplit_base::private::Owner;
 use netsplit_host::descendants_of;
-use netsplit_model::private::Owner;
 
 pub(super) struct Program {
     pub(super) started: Instant,

@@ -10,8 +10,8 @@ use std::{
 
 use super::{names::NameServer, network::Network, sockets};
 use crate::client::{job::Job, servers::Wanted};
-use netsplit_model::agent::Transport;
-use netsplit_observe::connections::{Capture, Opening};
+use netsplit_node::observe::connections::{Capture, Opening};
+use netsplit_protocol::agent::Transport;
 
 /// How long the thread may read the last packets.
 const TO_DRAIN: Duration = Duration::from_millis(50);

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use super::{Context, DiscoveredCluster, Machine};
 use crate::words::listed;
-use netsplit_model::system::System;
+use netsplit_spec::system::System;
 
 /// Returns the addresses by which the others may reach a machine, the most likely first: the one that its name leads to, and then the one
 /// nearest to an address of another machine. Leaves out those that may move.

@@ -3,12 +3,12 @@
 use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use super::{Context, DiscoveredCluster, ask};
-use netsplit_model::{
+use netsplit_base::errors::in_a_line;
+use netsplit_protocol::{
     agent::{Request, TO_THE_END},
-    causes::in_a_line,
-    cluster::{Inventory, Node, Observer, Server, Target},
     paths::{Attempt, ClientLogin, Endpoint, Handshake, Outcome, Tried},
 };
+use netsplit_spec::cluster::{Inventory, Node, Observer, Server, Target};
 
 const LOGIN: &str = "netsplit needs a login that works over the network:\n[postgres]\nuser = \"postgres\"\npassword = \"PASSWORD\"\ndatabase = \"postgres\"";
 

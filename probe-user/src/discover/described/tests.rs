@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use super::*;
 use crate::discover::{self, context::Hosts};
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, Answer, StopCheck},
-    cluster::InventoryFile,
     paths::{Arrival, Handshake, Outcome},
-    system::SystemFile,
 };
+use netsplit_spec::{cluster::InventoryFile, system::SystemFile};
 
 const FENCING: &str = "kind = 'postgres'\nfencing = true\nfenced = 'true'\nports = { postgres = 5432 }";
 

@@ -15,7 +15,7 @@ use crate::{
     words::listed,
 };
 use netsplit_fleet::kubernetes::{Kubectl, PodObject, PodOptions};
-use netsplit_model::cluster::{Inventory, Kubernetes, Node, Target};
+use netsplit_spec::cluster::{Inventory, Kubernetes, Node, Target};
 
 /// The Services of the pods' namespace, and the API servers, as far as the user may read them.
 #[derive(Default)]

@@ -5,8 +5,10 @@ use serde_json::Value;
 
 use super::{DiscoveredCluster, PodSearch, secrets::secrets_of};
 use crate::discover::Notify;
+use netsplit_base::errors::in_a_line;
 use netsplit_fleet::kubernetes::{Kubectl, PodObject};
-use netsplit_model::{agent::FoundInPod, causes::in_a_line, cluster::Client, libpq::Settings};
+use netsplit_protocol::agent::FoundInPod;
+use netsplit_spec::{cluster::Client, libpq::Settings};
 
 const LOGIN: &str = "[postgres]\nuser = \"postgres\"\npassword = \"PASSWORD\"\ndatabase = \"postgres\"";
 

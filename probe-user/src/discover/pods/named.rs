@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use netsplit_model::cluster::{Pod, Target, TargetError};
+use netsplit_spec::cluster::{Pod, Target, TargetError};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Named {

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use netsplit_fleet::kubernetes::{ContainerPort, ContainerSpec, ContainerStatus, PodObject};
-use netsplit_model::cluster::{Pod, Target};
+use netsplit_spec::cluster::{Pod, Target};
 
 /// Programs that run beside a database. Poolers often have PostgreSQL's port.
 const COMPANIONS: [&str; 11] = [

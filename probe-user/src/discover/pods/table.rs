@@ -8,7 +8,7 @@ use super::{
     services::{Route, Routes},
 };
 use crate::{discover::Notify, words::listed};
-use netsplit_model::cluster::{Client, Inventory, Kubernetes, Node, Store};
+use netsplit_spec::cluster::{Client, Inventory, Kubernetes, Node, Store};
 
 const SYSTEM: &str = "No Patroni runs in these pods, so netsplit asks each node by SQL which role it has. `failover` is assumed: write how \
     long a failover may take in your cluster.";

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 use serde_json::{Value, json};
 
 use super::{list::databases_among, *};
-use netsplit_model::{
-    agent::FoundInPod,
+use netsplit_protocol::agent::FoundInPod;
+use netsplit_spec::{
     cluster::{PatroniSetup, Postgres, Store},
     system::System,
 };
@@ -240,11 +240,7 @@ fn members_are_found_by_their_addresses_and_pods_that_do_not_run_are_reported() 
     all[3].status =
         netsplit_fleet::kubernetes::PodStatus { phase: "Pending".to_owned(), ..Default::default() };
     let member = |last: u8| {
-        Node::new(
-            &format!("Member_{last}"),
-            netsplit_model::cluster::Target::Local,
-            [10, 244, 0, last].into(),
-        )
+        Node::new(&format!("Member_{last}"), netsplit_spec::cluster::Target::Local, [10, 244, 0, last].into())
     };
     let answer = |pod: &PodObject| {
         let mut seen = patroni(pod, "main", "role=primary");

@@ -1,7 +1,7 @@
 //! Joins the answers of several nodes.
 
 use super::*;
-use netsplit_model::cluster::{EtcdEndpoints, PatroniSetup, Timings};
+use netsplit_spec::cluster::{EtcdEndpoints, PatroniSetup, Timings};
 
 /// Returns the answer of an agent whose node describes the cluster like this.
 fn seen(cluster: Inventory, refusal: Option<&str>) -> Discovered {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use netsplit_model::cluster::{HaproxyConfig, Inventory, InventoryFile, Sites};
+use netsplit_spec::cluster::{HaproxyConfig, Inventory, InventoryFile, Sites};
 
 /// Reads the text of `haproxy.cfg`, without `HAProxy`'s variables and without looking up names.
 pub fn haproxy_config(text: &str) -> HaproxyConfig {

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
-use netsplit_model::policy::{
+use netsplit_spec::policy::{
     Action, Direction, Flows, PlannedRule, PortRange, Protocol,
     narrow::{LongerThan, Narrowing},
 };

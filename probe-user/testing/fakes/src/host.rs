@@ -9,10 +9,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_model::cluster::{Node, Target};
+use netsplit_spec::cluster::{Node, Target};
 
 /// A cluster of two nodes that do not exist.
-pub const INVENTORY: &str = include_str!("../../../core/src/cluster/two-nodes.toml");
+pub const INVENTORY: &str = include_str!("../../../crates/spec/src/cluster/two-nodes.toml");
 
 /// A sleeping process that calls itself `postgres`, and its data directory. Dropping it removes both.
 #[derive(Debug)]

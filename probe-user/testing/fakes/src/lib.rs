@@ -4,8 +4,10 @@
 
 mod cluster;
 pub mod datapath;
+mod diagnostic;
 pub mod host;
 pub mod observers;
 pub mod terminal;
 
 pub use cluster::{haproxy_config, save_inventory};
+pub use diagnostic::drawn;

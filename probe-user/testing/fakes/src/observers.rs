@@ -2,11 +2,9 @@
 
 use std::{sync::mpsc, time::Duration};
 
-use netsplit_model::{
-    clock::BootInstant,
-    cluster::{Inventory, Node, Target, Timings},
-    events::{Event, Gap},
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_protocol::events::{Event, Gap};
+use netsplit_spec::cluster::{Inventory, Node, Target, Timings};
 
 /// Returns a cluster of the nodes `a` and `b` on this machine. `keys` are added to its `[system]`.
 pub fn system(keys: &str) -> Inventory {

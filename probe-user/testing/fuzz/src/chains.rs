@@ -1,14 +1,14 @@
 //! Checks the verification of certificates: a client accepts only chains that its authorities have signed, byte for byte.
 //!
-//! The authorities are those of the samples of `netsplit-tls`. A fuzzer cannot sign, so all valid chains are known.
+//! The authorities are those of the samples of `netsplit_postgres::tls`. A fuzzer cannot sign, so all valid chains are known.
 
 use std::{sync::LazyLock, time::Duration};
 
-use netsplit_tls::fuzz::accepts;
+use netsplit_postgres::tls::fuzz::accepts;
 
 macro_rules! samples {
     ($($name:literal),+) => {
-        vec![$(pem::parse(include_bytes!(concat!("../../../tls/src/samples/", $name, ".crt"))).unwrap().into_contents()),+]
+        vec![$(pem::parse(include_bytes!(concat!("../../../crates/postgres/src/tls/samples/", $name, ".crt"))).unwrap().into_contents()),+]
     };
 }
 

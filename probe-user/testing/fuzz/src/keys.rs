@@ -1,16 +1,16 @@
 //! Checks the decryption of keys: a file gives the key that was encrypted or none, and only for the right password.
 //!
-//! Each encrypted input of the corpus has the key `ec.key` from the samples of `netsplit-tls`, with the password `secret`.
+//! Each encrypted input of the corpus has the key `ec.key` from the samples of `netsplit_postgres::tls`, with the password `secret`.
 
 use std::sync::LazyLock;
 
-use netsplit_tls::fuzz::public_key;
+use netsplit_postgres::tls::fuzz::public_key;
 
 /// OpenSSL's default. The product allows seconds of work, which would stall the search.
 const HIGHEST_COST: u64 = 2048;
 
 static ORIGINAL: LazyLock<Vec<u8>> = LazyLock::new(|| {
-    public_key(include_bytes!("../../../tls/src/samples/ec.key"), None, HIGHEST_COST).unwrap()
+    public_key(include_bytes!("../../../crates/postgres/src/tls/samples/ec.key"), None, HIGHEST_COST).unwrap()
 });
 
 /// The input is the content of a key's file.

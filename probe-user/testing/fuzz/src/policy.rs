@@ -1,7 +1,8 @@
 //! Checks the policy parser: it accepts any text, or rejects it with places inside the text.
 
 use miette::Diagnostic;
-use netsplit_model::{causes::drawn, policy::parse};
+use netsplit_fakes::drawn;
+use netsplit_spec::policy::parse;
 
 /// The input is a policy's text. Input that is not UTF-8 is skipped.
 pub fn check(input: &[u8]) {

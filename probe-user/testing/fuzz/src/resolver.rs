@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use arbitrary::{Result, Unstructured};
-use netsplit_model::{
+use netsplit_spec::{
     cluster::{Inventory, Target},
     policy::{Peer, Plan, Policy, Port, PortRange, Roles, Targets, parse, resolve},
 };

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use arbitrary::{Result, Unstructured};
-use netsplit_model::{
-    clock::BootInstant,
+use netsplit_base::clock::BootInstant;
+use netsplit_spec::{
     cluster::Target,
     policy::{Direction, PlannedRule, Roles, Targets, parse, resolve},
     tables::{PacketContext, RankedRule, compile},

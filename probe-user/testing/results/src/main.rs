@@ -7,7 +7,7 @@ mod stored;
 
 use std::{env, error::Error, num::NonZero, path::Path, thread};
 
-use netsplit_model::at_once;
+use netsplit_base::threads::at_once;
 
 type Failure = Box<dyn Error + Send + Sync>;
 

@@ -2,12 +2,12 @@
 
 use std::{fs, path::Path};
 
-use netsplit_judge::{
+use netsplit_check::verdict::RunResult;
+use netsplit_report::{Paint, terminal};
+use netsplit_run::{
     hunt::TrialOutcome,
     map::{Outcome, Times},
-    verdict::RunResult,
 };
-use netsplit_report::{Paint, terminal};
 use netsplit_simulator::{Case, Run, simulate};
 use serde_json::{Value, json};
 

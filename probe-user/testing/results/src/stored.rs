@@ -1,15 +1,15 @@
 //! Stored runs, suites, comparisons, hunts and maps. Each is judged in a copy, so the original stays as it is.
 
-use std::io;
 use std::{
     fs::{self, File},
+    io,
     path::Path,
 };
 
 use flate2::read::GzDecoder;
 
-use netsplit_judge::{self as judge, recorder::EVENTS_FILE};
 use netsplit_report::{self as report, Paint};
+use netsplit_run::{self as judge, recorder::EVENTS_FILE};
 
 use crate::Failure;
 
@@ -62,7 +62,7 @@ fn write_reports(folder: &Path) -> Result<Option<String>, Failure> {
     } else if folder.join(judge::map::JOURNAL).exists() {
         report::map::terminal(&report::map::rebuild(folder)?.0, Paint::Plain, WIDTH)
     } else if folder.join(EVENTS_FILE).exists() {
-        let (result, events) = netsplit_judge::rebuild::rebuild(folder)?;
+        let (result, events) = netsplit_run::rebuild::rebuild(folder)?;
         report::write(folder, &result, &events)?;
         report::terminal(&result, Paint::Plain)
     } else {

@@ -6,18 +6,22 @@ use std::{
     time::Duration,
 };
 
-use netsplit_judge::runner::Connect;
-use netsplit_model::{
+use netsplit_base::{
+    clock::{BootInstant, VirtualTime},
+    threads::lock,
+};
+use netsplit_protocol::{
     agent::{
         ActionOutcome, ActionRequest, Agent, Answer, HostFacts, Operation, PutBack, RefusalReason, Refused,
         Request, StopCheck,
     },
-    clients::ClientPlan,
-    clock::{BootInstant, VirtualTime},
-    cluster::{Inventory, Target},
     cut::{Backend, Cut, CutId, CutRequest, CutStatus, RuleStatus},
     events::{EndedBy, EventSink, Gap, GapCause, Reverted, Source, Watched},
-    lock,
+};
+use netsplit_run::runner::Connect;
+use netsplit_spec::{
+    clients::ClientPlan,
+    cluster::{Inventory, Target},
     policy::{NodePlan, PlannedRule, Roles},
     system::RunNumber,
 };

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use fastrand::Rng;
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 
 use crate::{Disturbance, Fault, Hindrance, Script, time::Ms};
 

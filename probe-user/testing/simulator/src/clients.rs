@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use netsplit_model::{
+use netsplit_protocol::events::{
+    ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NamedWrite, NodeRole, Source, Watched,
+    Writable, WriteOutcome,
+};
+use netsplit_spec::{
     clients::{APP, BESIDE, ClientPlan, Does, Session},
     document::Patience,
-    events::{
-        ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NamedWrite, NodeRole, Source,
-        Watched, Writable, WriteOutcome,
-    },
 };
 
 use crate::{

@@ -1,7 +1,7 @@
 //! What keeps netsplit from seeing the cluster, or from holding a cut.
 
 use fastrand::Rng;
-use netsplit_model::clients::{APP, NEW_CONNECTIONS};
+use netsplit_spec::clients::{APP, NEW_CONNECTIONS};
 
 use crate::{
     System,

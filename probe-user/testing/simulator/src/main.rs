@@ -4,8 +4,8 @@
 
 use std::{collections::BTreeMap, env, process::ExitCode, sync::Mutex, time::Instant};
 
-use netsplit_judge::record::in_order;
-use netsplit_model::lock;
+use netsplit_base::threads::lock;
+use netsplit_history::in_order;
 use netsplit_simulator::{Case, simulate, simulate_all};
 
 /// How many seeds are shown for each kind of contradiction.
@@ -30,7 +30,7 @@ fn main() -> ExitCode {
 
 fn one(seed: u64, with_events: bool) -> bool {
     let run = simulate(Case::draw(seed));
-    let zero = netsplit_judge::record::zero(&run.events).filter(|_| with_events);
+    let zero = netsplit_history::zero(&run.events).filter(|_| with_events);
     for (zero, event) in
         zero.iter().flat_map(|zero| in_order(&run.events).into_iter().map(move |it| (zero, it)))
     {

@@ -2,17 +2,17 @@
 
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
-use netsplit_judge::{
-    runner::{Cluster, Connect, Cutting, RunNotice, run_in_memory_until},
-    scenario::{PreparedScenario, Scenario},
-};
-use netsplit_model::{
-    agent::{Agent, Refused},
+use netsplit_base::{
     clock::{BootInstant, VirtualTime, in_virtual_time},
-    cluster::Inventory,
-    events::{Event, EventSink, HitSummary, LogEntry, Recording, Source},
-    lock,
+    threads::lock,
 };
+use netsplit_protocol::{
+    agent::{Agent, Refused},
+    events::{Event, EventSink, HitSummary, LogEntry, Recording, Source},
+};
+use netsplit_run::runner::{Cluster, Connect, Cutting, RunNotice, run_in_memory_until};
+use netsplit_scenario::{PreparedScenario, Scenario};
+use netsplit_spec::cluster::Inventory;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use netsplit_model::events::{
+use netsplit_protocol::events::{
     ClusterView, EtcdState, Gap, GapCause, Inside, InsideState, LeaderKey, LeaderUnseen, LostAgent,
     MemberKey, MemberList, NodeRole, OfKind, Payload, PortState, RestState, SeenAgain, Source, Standbys,
     Streaming, WalPosition, WalReceiver, WalReplay, Watched, Writable,

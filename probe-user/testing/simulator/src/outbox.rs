@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use netsplit_model::{
-    events::{Change, Event, EventSink, OfKind, Source},
-    system::RunNumber,
-};
+use netsplit_protocol::events::{Change, Event, EventSink, OfKind, Source};
+use netsplit_spec::system::RunNumber;
 
 use crate::{
     Hindrance,

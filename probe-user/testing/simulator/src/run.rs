@@ -2,12 +2,14 @@
 
 use std::{fmt, num::NonZero, ops::Range, path::Path, rc::Rc, sync::Mutex, thread};
 
-use netsplit_judge::{
-    runner::{Cluster, Cutting, run_in_memory},
-    scenario::{PreparedScenario, Scenario},
-    verdict::RunResult,
+use netsplit_base::{
+    clock::in_virtual_time,
+    threads::{at_once, lock},
 };
-use netsplit_model::{at_once, clock::in_virtual_time, events::Event, lock};
+use netsplit_check::verdict::RunResult;
+use netsplit_protocol::events::Event;
+use netsplit_run::runner::{Cluster, Cutting, run_in_memory};
+use netsplit_scenario::{PreparedScenario, Scenario};
 
 use crate::{Case, Contradiction, Hindrance, Truth, agent::SharedWorld, oracle};
 
@@ -78,7 +80,7 @@ impl fmt::Display for Run {
         )?;
         writeln!(f, "# Truth and disturbances\n{truth}")?;
         writeln!(f, "# Result\n{:?}: {}", result.verdict, result.reason.as_deref().unwrap_or("-"))?;
-        for row in netsplit_judge::verdict::figures::rows(&result.figures) {
+        for row in netsplit_check::verdict::figures::rows(&result.figures) {
             writeln!(f, "{}: {} ({})", row.name, row.value(), row.figure.rests_on)?;
         }
         for phase in &result.phases {

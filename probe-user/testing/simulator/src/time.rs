@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use netsplit_model::clock::BootInstant;
+use netsplit_base::clock::BootInstant;
 
 /// A moment on the boot clock, or a length of time, in milliseconds.
 pub(crate) type Ms = u64;

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use netsplit_model::{
-    clients::{ClientPlan, Counts},
-    cluster::Server,
+use netsplit_protocol::{
     cut::CutStatus,
     events::{
         EndedBy, EventSink, FaultEnded, LastingFault, Reverted, Rows, RowsFound, RowsKept, Source,
         TableRemoved,
     },
+};
+use netsplit_spec::{
+    clients::{ClientPlan, Counts},
+    cluster::Server,
 };
 
 use crate::{

@@ -2,9 +2,9 @@
 
 use std::{fs, process::Command, time::Duration};
 
-use netsplit_judge::verdict::RunResult;
+use netsplit_check::verdict::RunResult;
 use netsplit_lab::hosts::IMAGE;
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 use serde_json::{Map, Value, json};
 
 use super::Project;

@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
-use netsplit_judge::verdict::{RunResult, RunVerdict};
-use netsplit_model::cluster::Inventory;
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_spec::cluster::Inventory;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{

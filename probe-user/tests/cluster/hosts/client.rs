@@ -9,10 +9,8 @@ use std::{
     time::Duration,
 };
 
-use netsplit_model::{
-    clock::BootInstant,
-    events::{ClientWrite, WriteOutcome},
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_protocol::events::{ClientWrite, WriteOutcome};
 
 use crate::{
     harness::poll_until,

@@ -10,18 +10,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_judge::{
+use netsplit_base::clock::BootInstant;
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_protocol::events::{ClientWrite, Gap, GapCause, Reverted};
+use netsplit_run::{
     compare::Comparison,
     hunt::HuntResult,
     recorder::{EVENTS_FILE, read_events},
     suite::{SuiteResult, SuiteVerdict},
-    verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::{
-    clock::BootInstant,
-    cluster::{Inventory, Store},
-    events::{ClientWrite, Gap, GapCause, Reverted},
-};
+use netsplit_spec::cluster::{Inventory, Store};
 use serde_json::Value;
 
 use super::virtual_address;

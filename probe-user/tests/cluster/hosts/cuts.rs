@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_model::wire::{Hello, PROTOCOL};
+use netsplit_protocol::wire::{Hello, PROTOCOL};
 use serde_json::Value;
 
 use super::datagrams::Datagrams;

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::backend::RealTimePriority;
+use netsplit_cut::backend::RealTimePriority;
 
 /// A way for datagrams to each of several hosts.
 pub(super) struct Datagrams(Vec<(UdpSocket, UdpSocket)>);

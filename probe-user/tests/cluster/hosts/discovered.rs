@@ -2,16 +2,14 @@
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
-use netsplit_judge::{
-    record::{Accepted, Transition, TransitionKind},
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::{Accepted, Transition, TransitionKind};
+use netsplit_protocol::events::{ClockOffset, LogEntry, PeerPort, PoolerState, PortState};
+use netsplit_run::{
     recorder::{EVENTS_FILE, read_events},
     suite::{SuiteResult, SuiteVerdict},
-    verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::{
-    cluster::{Inventory, LocalConnection, Node, Server, Target},
-    events::{ClockOffset, LogEntry, PeerPort, PoolerState, PortState},
-};
+use netsplit_spec::cluster::{Inventory, LocalConnection, Node, Server, Target};
 use serde_json::Value;
 
 use super::{client, guides, virtual_address};

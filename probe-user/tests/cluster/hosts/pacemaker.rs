@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use netsplit_judge::verdict::{RunResult, RunVerdict};
+use netsplit_check::verdict::{RunResult, RunVerdict};
 
 use crate::{
     harness::{output_of, poll_until},

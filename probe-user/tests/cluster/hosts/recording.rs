@@ -7,7 +7,7 @@ use crate::{
     harness::{output_of, poll_until, words},
     real_hosts::Hosts,
 };
-use netsplit_judge::verdict::{RunResult, RunVerdict};
+use netsplit_check::verdict::{RunResult, RunVerdict};
 
 const PATIENCE: Duration = Duration::from_mins(2);
 

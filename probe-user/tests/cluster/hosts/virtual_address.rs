@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 use serde_json::{Value, json};
 
 use crate::{

@@ -7,7 +7,7 @@ use std::{
 };
 
 use netsplit_lab::{EtcdMembers, Lab, LabError, Machine, Options};
-use netsplit_model::cluster::LocalConnection;
+use netsplit_spec::cluster::LocalConnection;
 use rustix::process::Signal;
 
 use crate::fixture::{Name, is_healthy, poll_until};

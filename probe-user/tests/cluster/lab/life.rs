@@ -3,7 +3,7 @@
 use std::{fs, process::Command};
 
 use netsplit_lab::{Lab, Machine};
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 use rustix::process::Signal;
 
 use super::assert_private;

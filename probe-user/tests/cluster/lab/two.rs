@@ -8,9 +8,9 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::cut;
+use netsplit_cut::cut;
 use netsplit_lab::{EtcdMembers, Lab, Machine, Options, Pids, Settings};
-use netsplit_model::cluster::{Client, LocalConnection, Target};
+use netsplit_spec::cluster::{Client, LocalConnection, Target};
 
 use crate::{
     fixture::{Name, is_healthy, patroni_comes_from, poll_until, report, spawn, wait_for_words, write},

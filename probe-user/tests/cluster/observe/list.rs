@@ -10,18 +10,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::{host::within, observe::Watch};
-use netsplit_judge::{
-    record::{TransitionKind, View, traceback, transitions},
-    recorder::Recorder,
-};
+use netsplit_agent::observe::Watch;
+use netsplit_base::clock::BootInstant;
+use netsplit_history::{TransitionKind, View, traceback, transitions};
+use netsplit_host::within;
 use netsplit_lab::{Machine, Options};
-use netsplit_model::{
+use netsplit_protocol::{
     agent::Watching,
-    clock::BootInstant,
-    cluster::Node,
     events::{ClusterMember, ClusterView, Event, EventKind, LogEntry, MemberList, Standbys, Streaming},
 };
+use netsplit_run::recorder::Recorder;
+use netsplit_spec::cluster::Node;
 use rustix::process::Signal;
 
 use super::{holder, recorded::RecordedEvents};

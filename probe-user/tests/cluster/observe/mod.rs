@@ -9,16 +9,16 @@ use std::{
 };
 
 use netsplit_agent::observe::Watch;
-use netsplit_judge::recorder::{EVENTS_FILE, Recorder, read_events};
+use netsplit_base::clock::BootInstant;
 use netsplit_lab::Machine;
-use netsplit_model::{
+use netsplit_protocol::{
     agent::Watching,
-    clock::BootInstant,
     events::{
         ClientWrite, ClusterView, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey, MemberKey,
         PortState, RestState, RowsFound, ServerState, Source, Trouble, WriteOutcome,
     },
 };
+use netsplit_run::recorder::{EVENTS_FILE, Recorder, read_events};
 use recorded::RecordedEvents;
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -245,14 +245,14 @@ fn a_watch_says_what_it_cannot_see() {
         postgres = { user = 'u', password = 'p', database = 'd' }
         etcd = { endpoints = ['http://127.0.0.1:1'] }
         node = [{ name = 'pg1', transport = 'local', address = '127.0.0.1', postgres_port = 1, rest_port = 1 }]";
-    let mut inventory: netsplit_model::cluster::Inventory = toml::from_str(inventory).unwrap();
+    let mut inventory: netsplit_spec::cluster::Inventory = toml::from_str(inventory).unwrap();
     let dir = tempfile::tempdir().unwrap();
     let recorder = Recorder::create(dir.path()).unwrap();
     let error = Watch::start(&inventory, recorder.sink(), Watching::Run, &|| None).unwrap_err();
     assert_eq!(error.to_string(), "the cluster cannot be watched from the place that its inventory names");
 
     inventory.observer =
-        Some(netsplit_model::cluster::Observer { transport: netsplit_model::cluster::Target::Local });
+        Some(netsplit_spec::cluster::Observer { transport: netsplit_spec::cluster::Target::Local });
     let watch = Watch::start(&inventory, recorder.sink(), Watching::Run, &|| None).unwrap();
     let error = watch.ready(Duration::from_secs(1)).unwrap_err().to_string();
     for missing in ["etcd leader-key", "etcd member-key of pg1", "patroni cluster"] {

@@ -5,11 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_judge::recorder::Recorder;
-use netsplit_model::{
-    clock::BootInstant,
-    events::{Event, EventKind},
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_protocol::events::{Event, EventKind};
+use netsplit_run::recorder::Recorder;
 
 /// The record of a cluster, in which a test can wait for events.
 pub(crate) struct RecordedEvents {

@@ -4,7 +4,7 @@ use std::{thread, time::Duration};
 
 use super::{Cluster, address};
 use crate::{fixture::poll_until, harness::happens_within};
-use netsplit_model::cluster::{LogLocation, Timings};
+use netsplit_spec::cluster::{LogLocation, Timings};
 
 impl Cluster {
     fn close_between_standbys(&self, port: u16) {

@@ -10,11 +10,11 @@ use crate::{
     harness::{json, netsplit},
 };
 use netsplit_agent::Local;
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, Connection, Request, Side, TO_THE_END},
-    cluster::LogLocation,
     events::EventSink,
 };
+use netsplit_spec::cluster::LogLocation;
 
 /// A map finds its flows by the same request.
 #[test]

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::Cluster;
 use crate::{fixture::poll_until, harness::run};
 use netsplit_lab::Machine;
-use netsplit_model::cluster::LogLocation;
+use netsplit_spec::cluster::LogLocation;
 
 const LOG_IN: &[&str] = &["--login"];
 

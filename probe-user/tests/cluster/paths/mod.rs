@@ -12,7 +12,7 @@ use crate::{
     harness::{json, netsplit, run, run_line},
 };
 use netsplit_lab::Machine;
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 
 struct Cluster {
     lab: TestLab,

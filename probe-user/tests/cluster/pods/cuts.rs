@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_model::cluster::Inventory;
+use netsplit_spec::cluster::Inventory;
 use serde_json::json;
 
 use crate::{

@@ -2,11 +2,9 @@
 
 use std::fs;
 
-use netsplit_judge::{
-    recorder::{EVENTS_FILE, read_events},
-    verdict::RunResult,
-};
-use netsplit_model::events::{PodState, ServiceState};
+use netsplit_check::verdict::RunResult;
+use netsplit_protocol::events::{PodState, ServiceState};
+use netsplit_run::recorder::{EVENTS_FILE, read_events};
 
 use crate::{
     documentation::{block::Class, page, script::Script},

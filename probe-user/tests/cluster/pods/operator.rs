@@ -2,10 +2,8 @@
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
-use netsplit_judge::{
-    record::TransitionKind,
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::TransitionKind;
 
 use crate::{
     fixture::{postgres_bin, result},

@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use netsplit_judge::{
+use netsplit_protocol::events::{Applied, Gap, GapCause, Reverted, SeenAgain, ServiceState, Watched};
+use netsplit_run::{
     recorder::{EVENTS_FILE, read_events},
     suite::{SuiteResult, SuiteVerdict},
 };
-use netsplit_model::events::{Applied, Gap, GapCause, Reverted, SeenAgain, ServiceState, Watched};
 
 use crate::{fixture::result, harness::output_of, kubernetes::Namespace, second_try};
 

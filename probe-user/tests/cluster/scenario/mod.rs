@@ -10,13 +10,14 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{cut, host::within};
-use netsplit_judge::{
-    recorder::{EVENTS_FILE, read_events},
-    verdict::{RunResult, RunVerdict},
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_cut::cut;
+use netsplit_host::within;
 use netsplit_lab::{Machine, Options};
-use netsplit_model::{clock::BootInstant, cluster::LocalConnection, events::EventKind};
+use netsplit_protocol::events::EventKind;
+use netsplit_run::recorder::{EVENTS_FILE, read_events};
+use netsplit_spec::cluster::LocalConnection;
 use poller::seen_during;
 use rustix::process::Signal;
 

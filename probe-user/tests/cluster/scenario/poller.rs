@@ -12,9 +12,9 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use netsplit_agent::host::within;
+use netsplit_base::clock::BootInstant;
+use netsplit_host::within;
 use netsplit_lab::Machine;
-use netsplit_model::clock::BootInstant;
 
 use crate::fixture::TestLab;
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use netsplit_lab::hosts::{address, patroni};
-use netsplit_model::cluster::{
+use netsplit_spec::cluster::{
     EtcdEndpoints, HaproxyEndpoints, Inventory, LocalConnection, Node, Observer, PatroniSetup, Postgres,
     Store, Target, Timings,
 };

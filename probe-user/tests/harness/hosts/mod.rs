@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::{within_file, within_mounts};
+use netsplit_host::{within_file, within_mounts};
 use netsplit_lab::hosts;
 use rustix::{
     fs::CWD,

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_lab::setup::patroni;
+use netsplit_setup::patroni;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;

@@ -2,8 +2,8 @@
 
 use std::{env, process::Command};
 
-use netsplit_agent::host::within;
-use netsplit_model::at_once;
+use netsplit_base::threads::at_once;
+use netsplit_host::within;
 
 use super::{User, cases, echo};
 use crate::harness::{Pair, output_of};

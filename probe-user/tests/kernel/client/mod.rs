@@ -15,7 +15,7 @@ use std::{
     thread,
 };
 
-use netsplit_model::at_once;
+use netsplit_base::threads::at_once;
 use serde_json::Value;
 use tempfile::TempDir;
 

@@ -2,8 +2,8 @@
 
 use std::{fs, process::Command, thread::sleep, time::Duration};
 
-use netsplit_agent::host::within;
-use netsplit_model::at_once;
+use netsplit_base::threads::at_once;
+use netsplit_host::within;
 use serde_json::Value;
 
 use super::{User, echo};

@@ -9,8 +9,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::within;
-use netsplit_host::begin_of;
+use netsplit_host::{begin_of, within};
 use rustix::process::Signal;
 
 use super::{User, beside_servers, cases, echo};

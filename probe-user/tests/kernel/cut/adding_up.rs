@@ -7,8 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::{cut::parts_of, host::within};
-use netsplit_model::cluster::Target;
+use netsplit_cut::cut::parts_of;
+use netsplit_host::within;
+use netsplit_spec::cluster::Target;
 
 use crate::{
     command::revert,

@@ -2,17 +2,19 @@
 
 use std::{thread, time::Duration};
 
-use netsplit_agent::{
-    Local,
+use netsplit_agent::Local;
+use netsplit_base::clock::BootInstant;
+use netsplit_cut::{
     backend::CutError,
     cut::{Guard, Ready, status},
 };
-use netsplit_model::{
+use netsplit_protocol::{
     agent::{Agent, RefusalReason, Request, TO_THE_END},
-    clock::BootInstant,
-    cluster::Target,
     cut::{BackendChoice, CutRequest, InForce},
     events::EventSink,
+};
+use netsplit_spec::{
+    cluster::Target,
     policy::{Action, NodePlan, Plan, PlannedRule, Protocol},
 };
 
@@ -25,7 +27,7 @@ use crate::{
     },
     harness::{Pair, at_once, poll_until, request, rule},
 };
-use netsplit_model::agent::WhenBusy;
+use netsplit_protocol::agent::WhenBusy;
 
 /// How long before its start each cut here is armed, at first.
 const AHEAD: Duration = Duration::from_secs(1);

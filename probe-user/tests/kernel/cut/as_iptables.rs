@@ -5,11 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::cut::Guard;
-use netsplit_model::{
-    cut::{BackendChoice, CutRequest, TcFlavour},
-    policy::{Action, PlannedRule, Protocol},
-};
+use netsplit_cut::cut::Guard;
+use netsplit_protocol::cut::{BackendChoice, CutRequest, TcFlavour};
+use netsplit_spec::policy::{Action, PlannedRule, Protocol};
 
 use crate::{
     cut::traffic::{Met, OpenConnection, datagram, new_connection, udp_echo},

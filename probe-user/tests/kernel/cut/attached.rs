@@ -8,9 +8,9 @@ use std::{
 };
 
 use aya::programs::{ProgramInfo, loaded_links};
-use netsplit_agent::cut::status;
-use netsplit_model::{
-    cut::{Backend, BackendChoice, CutStatus, HookKind},
+use netsplit_cut::cut::status;
+use netsplit_protocol::cut::{Backend, BackendChoice, CutStatus, HookKind};
+use netsplit_spec::{
     policy::{Action, PlannedRule},
     proof::EdgeVerdict,
 };

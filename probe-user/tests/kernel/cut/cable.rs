@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::within;
+use netsplit_host::within;
 use tempfile::TempDir;
 
 use crate::{

@@ -6,14 +6,14 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{
+use netsplit_cut::{
     backend::CutError,
     cut::{Guard, apply},
-    host::within,
 };
-use netsplit_model::{
+use netsplit_host::within;
+use netsplit_protocol::cut::{BackendChoice, CutRequest};
+use netsplit_spec::{
     cluster::Target,
-    cut::{BackendChoice, CutRequest},
     policy::{Action, Direction, PlannedRule, PortRange},
 };
 

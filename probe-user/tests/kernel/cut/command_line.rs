@@ -2,8 +2,9 @@
 
 use std::{fs, process::Command, time::Duration};
 
-use netsplit_agent::{cut::apply, host::within};
-use netsplit_model::cut::BackendChoice;
+use netsplit_cut::cut::apply;
+use netsplit_host::within;
+use netsplit_protocol::cut::BackendChoice;
 use serde_json::Value;
 
 use crate::{

@@ -2,12 +2,10 @@
 
 use std::{net::Ipv6Addr, time::Duration};
 
-use netsplit_agent::cut::{Guard, apply, status};
-use netsplit_model::{
-    causes::in_a_line,
-    cut::{BackendChoice, CutRequest, CutStatus, TcFlavour},
-    policy::{Action, PlannedRule},
-};
+use netsplit_base::errors::in_a_line;
+use netsplit_cut::cut::{Guard, apply, status};
+use netsplit_protocol::cut::{BackendChoice, CutRequest, CutStatus, TcFlavour};
+use netsplit_spec::policy::{Action, PlannedRule};
 
 use crate::{
     background::Repeating,

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::host::within;
+use netsplit_host::within;
 use rustix::process::Signal;
 
 use crate::{

@@ -2,20 +2,21 @@
 
 use std::{net::TcpStream, path::Path};
 
-use netsplit_agent::{Local, host::within};
-use netsplit_judge::recorder::Recorder;
-use netsplit_model::{
+use netsplit_agent::Local;
+use netsplit_host::within;
+use netsplit_protocol::{
     agent::{Agent, Request, TO_THE_END},
-    cluster::{Inventory, LabFacts, Node, Timings},
     cut::CutId,
     events::{DoubtedCut, Event},
 };
+use netsplit_run::recorder::Recorder;
+use netsplit_spec::cluster::{Inventory, LabFacts, Node, Timings};
 
 use crate::{
     cut::{firewalls::load, traffic::Server},
     harness::{Pair, run},
 };
-use netsplit_model::agent::CutNodes;
+use netsplit_protocol::agent::CutNodes;
 
 const REDIRECT: &str = "table ip forwarding {
     chain pre { type nat hook prerouting priority -100; tcp dport 15432 redirect to 5432; }

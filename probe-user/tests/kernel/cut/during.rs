@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::cut;
+use netsplit_cut::cut;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::harness::{Pair, netsplit_command, output_of, poll_until};

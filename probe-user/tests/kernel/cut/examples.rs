@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::within;
+use netsplit_host::within;
 
 use crate::{
     cut::traffic::{Met, listen},

@@ -1,7 +1,6 @@
 //! Tests that netsplit does not remove or disturb programs, qdiscs and rules of other programs.
 
-use std::ffi::CString;
-use std::time::Duration;
+use std::{ffi::CString, time::Duration};
 
 use aya::{
     Ebpf,
@@ -10,13 +9,11 @@ use aya::{
         tc::{NlOptions, TcAttach, qdisc_add_clsact},
     },
 };
-use netsplit_agent::{
-    backend::{datapath::OBJECT, interfaces},
-    host::within,
-};
-use netsplit_model::{
+use netsplit_cut::backend::{datapath::OBJECT, interfaces};
+use netsplit_host::within;
+use netsplit_protocol::cut::{BackendChoice, CutRequest, TcFlavour};
+use netsplit_spec::{
     cluster::Target,
-    cut::{BackendChoice, CutRequest, TcFlavour},
     policy::{Action, PlannedRule},
 };
 

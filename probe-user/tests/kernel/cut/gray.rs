@@ -7,13 +7,11 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::within;
-use netsplit_model::{
-    cut::BackendChoice,
-    policy::{
-        Action, PlannedRule, Protocol,
-        narrow::{LongerThan, Narrowing, TcpFlags},
-    },
+use netsplit_host::within;
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::policy::{
+    Action, PlannedRule, Protocol,
+    narrow::{LongerThan, Narrowing, TcpFlags},
 };
 
 use crate::{

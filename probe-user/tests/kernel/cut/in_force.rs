@@ -3,8 +3,8 @@
 use std::{fs, process::Command, time::Duration};
 
 use aya::programs::{LinkOrder, TcAttachType, tc::TcAttach};
-use netsplit_agent::cut::parts_of;
-use netsplit_model::{
+use netsplit_cut::cut::parts_of;
+use netsplit_protocol::{
     cut::{BackendChoice, CutStatus},
     events::Payload,
 };

@@ -2,11 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use netsplit_agent::{cut::Guard, host::look_up};
-use netsplit_model::{
-    cut::BackendChoice,
-    policy::{Roles, Targets, parse, resolve_asking},
-};
+use netsplit_cut::cut::Guard;
+use netsplit_host::look_up;
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::policy::{Roles, Targets, parse, resolve_asking};
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 
 use crate::{

@@ -3,7 +3,7 @@
 
 use std::{path::Path, thread, time::Duration};
 
-use netsplit_agent::backend::ENFORCERS;
+use netsplit_cut::backend::ENFORCERS;
 use rustix::{
     mount::{MountFlags, MountPropagationFlags, mount, mount_change},
     thread::{UnshareFlags, unshare_unsafe},

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::observe::probe::{ProbeHosts, ThisMachine};
+use netsplit_cut::probe::{ProbeHosts, ThisMachine};
 
 use crate::{
     command::{revert, status_table},

@@ -2,16 +2,16 @@
 
 use std::{fs, sync::mpsc};
 
-use netsplit_agent::{
+use netsplit_cut::{
+    HitCount,
     cut::{Guard, apply},
-    host::within,
-    observe::HitCount,
 };
-use netsplit_model::{
+use netsplit_host::within;
+use netsplit_protocol::{
     cut::BackendChoice,
     events::{Event, EventSink, HitSummary},
-    policy::{Action, PlannedRule},
 };
+use netsplit_spec::policy::{Action, PlannedRule};
 
 use crate::{
     cut::traffic::Met,

@@ -2,7 +2,7 @@
 
 use std::{fs, net::UdpSocket, thread};
 
-use netsplit_agent::host::within;
+use netsplit_host::within;
 
 use crate::{command::revert, harness::Pair};
 

@@ -8,17 +8,17 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{
+use netsplit_base::errors::in_a_line;
+use netsplit_cut::{
+    HitCount,
     cut::{Guard, apply},
-    host::within,
-    observe::HitCount,
 };
-use netsplit_model::{
-    causes::in_a_line,
+use netsplit_host::within;
+use netsplit_protocol::{
     cut::{BackendChoice, CutRequest},
     events::{EventSink, HitSummary},
-    policy::{Action, Direction, PlannedRule, Protocol, narrow::Narrowing},
 };
+use netsplit_spec::policy::{Action, Direction, PlannedRule, Protocol, narrow::Narrowing};
 
 use crate::{
     command::revert,

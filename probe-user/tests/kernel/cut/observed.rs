@@ -7,13 +7,13 @@ use std::{
 };
 
 use netsplit_agent::observe::Watch;
-use netsplit_judge::recorder::Recorder;
-use netsplit_model::{
+use netsplit_protocol::{
     agent::Watching,
-    cluster::Inventory,
     cut::{CutRequest, DEFAULT_LEASE},
     events::{Event, EventKind, PortState},
 };
+use netsplit_run::recorder::Recorder;
+use netsplit_spec::cluster::Inventory;
 
 use crate::{
     cut::{proof::cluster, traffic::listen},

@@ -2,11 +2,9 @@
 
 use std::{net::IpAddr, process::Command};
 
-use netsplit_agent::host::within;
-use netsplit_model::{
-    cut::BackendChoice,
-    policy::{Action, Direction, PlannedRule},
-};
+use netsplit_host::within;
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::policy::{Action, Direction, PlannedRule};
 
 use crate::{
     command::revert,

@@ -2,12 +2,13 @@
 
 use std::{net::TcpStream, time::Duration};
 
-use netsplit_agent::{Local, host::within};
-use netsplit_judge::recorder::Recorder;
-use netsplit_model::{
+use netsplit_agent::Local;
+use netsplit_host::within;
+use netsplit_protocol::{
     agent::{Agent, Request, TO_THE_END},
     events::{Event, Unenforced},
 };
+use netsplit_run::recorder::Recorder;
 
 use crate::harness::{Pair, netsplit, poll_until};
 

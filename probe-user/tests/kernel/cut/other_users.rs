@@ -9,8 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::host::within;
-use netsplit_model::wire::Hello;
+use netsplit_host::within;
+use netsplit_protocol::wire::Hello;
 use rustix::thread::CapabilitySet;
 
 use crate::{

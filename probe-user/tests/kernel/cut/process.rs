@@ -8,8 +8,9 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::within;
-use netsplit_model::{cluster::Target, cut::BackendChoice};
+use netsplit_host::within;
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::cluster::Target;
 use proptest::{prelude::*, strategy::ValueTree, test_runner::TestRunner};
 use rustix::{process::Uid, thread::set_thread_res_uid};
 

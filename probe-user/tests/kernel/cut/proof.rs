@@ -1,12 +1,12 @@
 //! Tests how probes from the peers prove a cut. Every fault is recognised as what it is, and nothing else is taken for a cut.
 
-use netsplit_agent::{
+use netsplit_cut::{
     cut::{Guard, parts_of},
-    observe::probe::{ProbeHosts, ThisMachine, probe_edges},
+    probe::{ProbeHosts, ThisMachine, probe_edges},
 };
-use netsplit_model::{
+use netsplit_protocol::cut::{BackendChoice, Cut, CutRequest, DEFAULT_LEASE};
+use netsplit_spec::{
     cluster::Inventory,
-    cut::{BackendChoice, Cut, CutRequest, DEFAULT_LEASE},
     policy::{Action, Direction, Flows, NodePlan, Plan, PlannedRule, Protocol, RejectWith},
     proof::{Edge, EdgeVerdict, PlannedEdge, ProbeMet, edges as judged, planned_edges},
 };

@@ -5,11 +5,10 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{cut::Guard, host::within};
-use netsplit_model::{
-    cut::{BackendChoice, CutRequest, TcFlavour},
-    policy::{Action, Direction, Flows, PlannedRule},
-};
+use netsplit_cut::cut::Guard;
+use netsplit_host::within;
+use netsplit_protocol::cut::{BackendChoice, CutRequest, TcFlavour};
+use netsplit_spec::policy::{Action, Direction, Flows, PlannedRule};
 use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
 use rustix::net::{SendFlags, send};
 

@@ -2,15 +2,11 @@
 
 use std::time::Duration;
 
-use netsplit_agent::{
-    backend::{BackendOptions, PreparedNode, Stamp, enforcer},
-    host::within,
-};
-use netsplit_model::{
-    clock::BootInstant,
-    cut::{BackendChoice, CutId, TcFlavour},
-    policy::NodePlan,
-};
+use netsplit_base::clock::BootInstant;
+use netsplit_cut::backend::{BackendOptions, PreparedNode, Stamp, enforcer};
+use netsplit_host::within;
+use netsplit_protocol::cut::{BackendChoice, CutId, TcFlavour};
+use netsplit_spec::policy::NodePlan;
 use rustix::mount::{UnmountFlags, unmount};
 
 use crate::{

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::host::within;
+use netsplit_host::within;
 
 use crate::{
     cut::{

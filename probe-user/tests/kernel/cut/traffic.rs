@@ -8,8 +8,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::host::within;
-use netsplit_model::cluster::Target;
+use netsplit_host::within;
+use netsplit_spec::cluster::Target;
 use rustix::net::netdevice::name_to_index;
 
 use crate::{background::Repeating, harness::Pair};

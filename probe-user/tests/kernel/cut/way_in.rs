@@ -8,8 +8,9 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{backend::CutError, cut::apply, host::within};
-use netsplit_model::cluster::Protected;
+use netsplit_cut::{backend::CutError, cut::apply};
+use netsplit_host::within;
+use netsplit_spec::cluster::Protected;
 
 use crate::{
     command::revert,

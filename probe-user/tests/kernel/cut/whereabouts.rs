@@ -1,6 +1,6 @@
 //! Tests that netsplit does nothing to a machine that does not have the address of its node, because it is another machine.
 
-use netsplit_model::cluster::Target;
+use netsplit_spec::cluster::Target;
 
 use crate::{
     command::{Files, inventory},

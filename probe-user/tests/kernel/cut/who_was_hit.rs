@@ -6,12 +6,10 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{cut, host::within};
-use netsplit_model::{
-    cut::BackendChoice,
-    policy::{Direction, PlannedRule, Protocol},
-    traffic::RuleTraffic,
-};
+use netsplit_cut::cut;
+use netsplit_host::within;
+use netsplit_protocol::{cut::BackendChoice, traffic::RuleTraffic};
+use netsplit_spec::policy::{Direction, PlannedRule, Protocol};
 use probe_ebpf::traffic::MAX_TRAFFIC;
 
 use super::{
@@ -35,7 +33,7 @@ fn table(guard: &cut::Guard, hits: u64) -> RuleTraffic {
 
 fn rows(table: &RuleTraffic) -> Vec<String> {
     let port = |port: Option<u16>| port.map_or("-".to_owned(), |port| port.to_string());
-    let row = |hits: &netsplit_model::traffic::PeerHits| {
+    let row = |hits: &netsplit_protocol::traffic::PeerHits| {
         let (own, peer) = (port(hits.port), port(hits.peer_port));
         format!("{} {} {own} {peer}: {} + {}", hits.peer, hits.protocol, hits.real(), hits.of_observers)
     };

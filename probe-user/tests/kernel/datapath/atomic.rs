@@ -9,11 +9,9 @@ use std::{
 };
 
 use ipnet::IpNet;
-use netsplit_agent::host::within;
-use netsplit_model::{
-    cut::{BackendChoice, CutRequest},
-    policy::{PlannedRule, Protocol},
-};
+use netsplit_host::within;
+use netsplit_protocol::cut::{BackendChoice, CutRequest};
+use netsplit_spec::policy::{PlannedRule, Protocol};
 use probe_ebpf::{decode::tcp_flag::SYN, frames::Frame};
 
 use crate::{

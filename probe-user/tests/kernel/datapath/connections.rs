@@ -2,14 +2,12 @@
 
 use std::{thread, time::Duration};
 
-use netsplit_agent::cut::{Guard, parts_of};
+use netsplit_cut::cut::{Guard, parts_of};
 use netsplit_fakes::datapath::Outcome;
-use netsplit_model::{
-    cut::{BackendChoice, Lapse},
-    policy::{
-        Flows, PlannedRule,
-        narrow::{Idle, Narrowing, OnlyOpen, Probability, Share},
-    },
+use netsplit_protocol::cut::{BackendChoice, Lapse};
+use netsplit_spec::policy::{
+    Flows, PlannedRule,
+    narrow::{Idle, Narrowing, OnlyOpen, Probability, Share},
 };
 use probe_ebpf::{
     abi::MAX_CONNECTIONS,

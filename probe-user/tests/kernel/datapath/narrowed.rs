@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant};
 
-use netsplit_agent::cut::Guard;
-use netsplit_model::{
-    clock::BootInstant,
+use netsplit_base::clock::BootInstant;
+use netsplit_cut::cut::Guard;
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::{
     cluster::Target,
-    cut::BackendChoice,
     policy::{
         Action, PlannedRule,
         narrow::{AboveRate, Flap, FromByte, FromPacket, LongerThan, Narrowing, Probability, Seed},

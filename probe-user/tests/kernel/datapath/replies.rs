@@ -1,10 +1,8 @@
 //! Checks the answers of the loaded programs with an independent decoder.
 
 use etherparse::{NetHeaders, PacketHeaders, TransportHeader};
-use netsplit_model::{
-    cut::BackendChoice,
-    policy::{Action, PlannedRule},
-};
+use netsplit_protocol::cut::BackendChoice;
+use netsplit_spec::policy::{Action, PlannedRule};
 use probe_ebpf::{
     decode::{
         protocol,

@@ -1,7 +1,7 @@
 //! Random rules.
 
 use ipnet::IpNet;
-use netsplit_model::policy::{
+use netsplit_spec::policy::{
     Action, Direction, Flows, PlannedRule, PortRange, Protocol,
     narrow::{LongerThan, Narrowing, TcpFlags},
 };

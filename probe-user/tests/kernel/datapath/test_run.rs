@@ -1,7 +1,7 @@
 //! Asks the programs of this thread's namespace. A program that cannot be asked ends the test.
 
-use netsplit_agent::backend::datapath::{Datapath, Loaded as Program, TestRunOutput};
-use netsplit_model::cut::BackendChoice;
+use netsplit_cut::backend::datapath::{Datapath, Loaded as Program, TestRunOutput};
+use netsplit_protocol::cut::BackendChoice;
 use probe_ebpf::frames::Frame;
 
 use netsplit_fakes::datapath::Outcome;

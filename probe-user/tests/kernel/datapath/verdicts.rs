@@ -3,16 +3,18 @@
 use std::time::Duration;
 
 use aya::maps::{Map, MapData, PerCpuArray};
-use netsplit_agent::{
+use netsplit_base::clock::BootInstant;
+use netsplit_cut::{
+    HitCount,
     backend::{Capabilities, datapath::Datapath, interfaces},
     cut::{Guard, apply},
-    observe::HitCount,
 };
-use netsplit_model::{
-    clock::BootInstant,
-    cluster::Target,
+use netsplit_protocol::{
     cut::{Backend, BackendChoice, CutRequest},
     events::{EventSink, HitSummary},
+};
+use netsplit_spec::{
+    cluster::Target,
     policy::{
         Direction, PlannedRule, Protocol,
         narrow::{LongerThan, Narrowing},

@@ -6,7 +6,7 @@ use std::{
     os::fd::{AsRawFd, FromRawFd, OwnedFd},
 };
 
-use netsplit_agent::backend::datapath::program_names;
+use netsplit_cut::backend::datapath::program_names;
 
 use crate::bpf;
 

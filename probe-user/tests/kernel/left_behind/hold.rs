@@ -3,11 +3,9 @@
 
 use std::{env, process::Command, thread, time::Duration};
 
-use netsplit_agent::cut::{Guard, apply};
-use netsplit_model::{
-    cluster::Target,
-    cut::{BackendChoice, TcFlavour},
-};
+use netsplit_cut::cut::{Guard, apply};
+use netsplit_protocol::cut::{BackendChoice, TcFlavour};
+use netsplit_spec::cluster::Target;
 
 use crate::{
     harness::{output_of, request, rule},

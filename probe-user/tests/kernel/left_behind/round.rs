@@ -11,8 +11,9 @@ use std::{
 
 use clap::ValueEnum;
 use fastrand::Rng;
-use netsplit_agent::{backend::datapath::Datapath, host::within};
-use netsplit_model::cluster::Target;
+use netsplit_cut::backend::datapath::Datapath;
+use netsplit_host::within;
+use netsplit_spec::cluster::Target;
 use rustix::{
     mount::{MountFlags, UnmountFlags, mount, unmount},
     process::{Pid, Signal, kill_process},

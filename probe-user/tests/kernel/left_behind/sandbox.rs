@@ -171,9 +171,8 @@ pub(crate) fn traces_of_process(pid: u32) -> Vec<String> {
             Command::new("nsenter").args([&namespace, "tc", "filter", "show", "dev", "eth0", hook]).output();
         String::from_utf8(output.unwrap().stdout).unwrap()
     });
-    let ours = |line: &&str| {
-        netsplit_agent::backend::datapath::program_names().iter().any(|name| line.contains(name))
-    };
+    let ours =
+        |line: &&str| netsplit_cut::backend::datapath::program_names().iter().any(|name| line.contains(name));
     let tables = run("nsenter", &[&namespace, "nft", "list", "tables"]);
     let xdp = links.lines().filter(|line| line.contains("xdp/id") || line.contains("xdpgeneric"));
     let eth1 = |line: &&str| line.contains("eth1");

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use netsplit_agent::backend::datapath::program_names;
+use netsplit_cut::backend::datapath::program_names;
 
 use crate::left_behind::plan::Sign;
 

@@ -5,19 +5,20 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::{super::documents, assert_fits, problems, validator};
-use netsplit_judge::{
-    compare::sample,
-    hunt, map,
-    record::story::Story,
-    scenario::Scenario,
+use netsplit_check::verdict::RunResult;
+use netsplit_protocol::events::{ClusterView, EtcdState, Source, Trouble, WalPosition};
+use netsplit_run::{
+    hunt,
+    made_up::comparison::sample,
+    map,
     suite::{Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, SuiteResult},
-    verdict::RunResult,
 };
-use netsplit_model::{
+use netsplit_scenario::Scenario;
+use netsplit_spec::{
     cluster::Target,
-    events::{ClusterView, EtcdState, Source, Trouble, WalPosition},
     policy::{self, Roles, Targets, resolve},
 };
+use netsplit_stories::Story;
 
 const SCENARIO: &str = r#"
 title = "x"
@@ -95,7 +96,7 @@ fn comparisons_fit() {
 
 #[test]
 fn a_hunts_journal_and_result_fit() {
-    let entries = hunt::sample();
+    let entries = netsplit_run::made_up::hunt::sample();
     for entry in &entries {
         assert_fits("hunt-journal", entry);
     }

@@ -2,8 +2,9 @@
 
 use std::{fs, path::Path};
 
-use netsplit_judge::{scenario::Scenario, suite::SuiteFile};
-use netsplit_model::{cluster::Inventory, document::Rejected, policy, system::SystemFile};
+use netsplit_run::suite::SuiteFile;
+use netsplit_scenario::Scenario;
+use netsplit_spec::{cluster::Inventory, document::Rejected, policy, system::SystemFile};
 
 /// A kind of file, by its schema's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, time::Duration};
 use serde_json::json;
 use toml::{Table, Value};
 
-use netsplit_judge::scenario::Expression;
-use netsplit_model::{
+use netsplit_scenario::Expression;
+use netsplit_spec::{
     document::{LARGEST_FILE, LONGEST_SPAN, MOST_TABLES, Patience},
     policy::{self, Delay},
 };
@@ -67,7 +67,7 @@ fn other_spellings_mean_the_same_and_fit_the_schema() {
         assert_eq!(problems(&validator, &json!(typed.parse::<Table>().unwrap())), [""; 0], "{typed}");
     }
     let inventory =
-        |line| netsplit_model::cluster::Inventory::parse(&INVENTORY.1.replace("HERE", line), "x").unwrap();
+        |line| netsplit_spec::cluster::Inventory::parse(&INVENTORY.1.replace("HERE", line), "x").unwrap();
     assert_eq!(
         inventory(
             "citus_group = '1'\nprotect = '10.0.0.9'\npatroni.store = 'ETCD3'\naccept.lost_writes = '0'"

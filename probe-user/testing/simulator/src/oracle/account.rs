@@ -1,6 +1,6 @@
 //! Checks the phases of the outage, and the account of the lost writes.
 
-use netsplit_judge::causes::{Phase, PhaseState};
+use netsplit_check::causes::{Phase, PhaseState};
 
 use super::{Oracle, PACE, RESOLUTION, excuses::ALL};
 use crate::{

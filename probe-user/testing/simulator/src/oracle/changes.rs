@@ -1,7 +1,7 @@
 //! Checks that each transition and each metric names something that happened, and when it did.
 
-use netsplit_judge::record::{Transition, TransitionKind};
-use netsplit_model::clients::APP;
+use netsplit_history::{Transition, TransitionKind};
+use netsplit_spec::clients::APP;
 
 use super::{Fact, Oracle, excuses::Need, is_stop};
 use crate::{

@@ -1,6 +1,6 @@
 //! Checks how the outage is said to have ended.
 
-use netsplit_judge::record::OutageEnd;
+use netsplit_history::OutageEnd;
 
 use super::{Fact, Oracle, excuses::Need, is_stop};
 use crate::{

@@ -1,7 +1,7 @@
 //! Checks the verdict on each expectation.
 
-use netsplit_judge::scenario::ExpectationVerdict;
-use netsplit_model::clients::APP;
+use netsplit_scenario::ExpectationVerdict;
+use netsplit_spec::clients::APP;
 
 use super::{Fact, Oracle, RESOLUTION, excuses::Need, is_stop};
 use crate::{

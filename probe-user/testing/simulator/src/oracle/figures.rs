@@ -1,10 +1,8 @@
 //! Checks the three figures, and what each client met.
 
-use netsplit_judge::{
-    record::{Accepted, Figure},
-    verdict::figures::rows,
-};
-use netsplit_model::clients::{APP, NEW_CONNECTIONS, PATIENT};
+use netsplit_check::verdict::figures::rows;
+use netsplit_history::{Accepted, Figure};
+use netsplit_spec::clients::{APP, NEW_CONNECTIONS, PATIENT};
 
 use super::{Fact, Oracle, excuses::Need, is_stop};
 use crate::{

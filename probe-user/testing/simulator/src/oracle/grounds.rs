@@ -1,6 +1,6 @@
 //! Checks the four grounds.
 
-use netsplit_judge::record::Accepted;
+use netsplit_history::Accepted;
 
 use super::{
     Fact, Oracle, PACE,

@@ -21,7 +21,7 @@ pub(crate) use verdict::of_overtime;
 
 use std::fmt;
 
-use netsplit_judge::verdict::RunResult;
+use netsplit_check::verdict::RunResult;
 
 use crate::{Case, Truth, time::Ms};
 

@@ -1,10 +1,8 @@
 //! Checks a run with two groups: each as a run of its own, and then how the result joins them.
 
-use netsplit_judge::{
-    scenario::ExpectationVerdict,
-    verdict::{RunResult, RunVerdict},
-};
-use netsplit_model::events::{Event, EventKind, Observation};
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_protocol::events::{Event, EventKind, Observation};
+use netsplit_scenario::ExpectationVerdict;
 
 use super::{Contradiction, contradictions};
 use crate::{Case, Expect, Truth, case::SHARD, run::prepare};

@@ -1,6 +1,6 @@
 //! Checks the two figures of the standbys.
 
-use netsplit_judge::record::Figure;
+use netsplit_history::Figure;
 
 use super::{Oracle, RESOLUTION, excuses::ALL};
 use crate::{

@@ -1,11 +1,12 @@
 //! Checks that hunts and maps agree with the verdict, which the oracle holds against the truth.
 
-use netsplit_judge::{
+use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_protocol::events::Event;
+use netsplit_run::{
     hunt::TrialOutcome,
     map::{Outcome, Times},
-    verdict::{RunResult, RunVerdict},
 };
-use netsplit_model::{cluster::Inventory, events::Event};
+use netsplit_spec::cluster::Inventory;
 
 use super::Contradiction;
 

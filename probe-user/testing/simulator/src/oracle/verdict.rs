@@ -1,6 +1,6 @@
 //! Checks the verdict on the run.
 
-use netsplit_judge::verdict::{RunResult, RunVerdict};
+use netsplit_check::verdict::{RunResult, RunVerdict};
 
 use super::{Contradiction, Fact, Oracle, PACE, RESOLUTION};
 use crate::{Recovery, Run, Truth};

@@ -1,15 +1,13 @@
 //! Runs in which a judge without its four grounds says something false.
 
-use netsplit_judge::{
-    record::{OutageEnd, TransitionKind},
-    scenario::ExpectationVerdict,
-    verdict::RunVerdict,
-};
-use netsplit_model::clients::APP;
+use netsplit_check::verdict::RunVerdict;
+use netsplit_history::{OutageEnd, TransitionKind};
+use netsplit_scenario::ExpectationVerdict;
 use netsplit_simulator::{
     Behaviour, Case, Disturbance, Ending, Expect, Fault, Hindrance, Limits, OBSERVER, Place, Recovery, Run,
     Script, Stall, System, simulate,
 };
+use netsplit_spec::clients::APP;
 
 /// Returns a case that isolates a node for twelve seconds.
 fn cut(system: System, node: usize, expectations: &[Expect]) -> Case {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use netsplit_judge::record::{Coverage, Digest, in_order, outages, transitions_of_all};
-use netsplit_model::events::Event;
+use netsplit_history::{Coverage, Digest, in_order, outages, transitions_of_all};
+use netsplit_protocol::events::Event;
 use netsplit_simulator::{Case, night, simulate};
 
 /// Returns the digest when all these events are old.

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Mutex};
 
-use netsplit_model::lock;
+use netsplit_base::threads::lock;
 use netsplit_simulator::{Case, Run, simulate, simulate_all};
 
 const SEEDS: u64 = 600;

@@ -5,7 +5,7 @@ mod shapes;
 
 use std::{fmt::Write, net::SocketAddr};
 
-use netsplit_agent::cut::parts_of;
+use netsplit_cut::cut::parts_of;
 use shapes::Shape;
 
 use crate::{

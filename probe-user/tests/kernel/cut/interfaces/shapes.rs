@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::host::within;
-use netsplit_model::cluster::Target;
+use netsplit_host::within;
+use netsplit_spec::cluster::Target;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, thread, time::Duration};
 
-use netsplit_model::cluster::Target;
+use netsplit_spec::cluster::Target;
 
 use super::{
     fault::Side,

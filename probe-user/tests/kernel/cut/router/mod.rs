@@ -14,7 +14,7 @@ use std::{
 };
 
 use libc::{ECONNREFUSED, ECONNRESET, ETIMEDOUT};
-use netsplit_agent::backend::kernels::Release;
+use netsplit_cut::backend::kernels::Release;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::harness::at_once;

@@ -9,8 +9,9 @@ use std::{
     time::Duration,
 };
 
-use netsplit_agent::{backend::bring_up, host::within};
-use netsplit_model::cluster::Target;
+use netsplit_cut::backend::bring_up;
+use netsplit_host::within;
+use netsplit_spec::cluster::Target;
 
 use super::fault::Side;
 use crate::harness::{pin_folder, poll_until, remove_datapath, run_line};

@@ -14,11 +14,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_agent::{backend::Capabilities, cut::Guard};
-use netsplit_model::{
-    cut::{Backend, BackendChoice},
-    policy::{Action, Direction, PlannedRule, Protocol},
-};
+use netsplit_cut::{backend::Capabilities, cut::Guard};
+use netsplit_protocol::cut::{Backend, BackendChoice};
+use netsplit_spec::policy::{Action, Direction, PlannedRule, Protocol};
 use probe_ebpf::{
     abi::Way,
     decode::tcp_flag::{FIN, SYN},

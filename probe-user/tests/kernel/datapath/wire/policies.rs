@@ -1,6 +1,6 @@
 //! Policies that together use every kind of match.
 
-use netsplit_model::policy::{Action, Direction, Flows, PlannedRule, PortRange, Protocol, narrow::Narrowing};
+use netsplit_spec::policy::{Action, Direction, Flows, PlannedRule, PortRange, Protocol, narrow::Narrowing};
 use probe_ebpf::abi::Way;
 
 use crate::harness::rule;

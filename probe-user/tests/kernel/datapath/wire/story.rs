@@ -1,6 +1,6 @@
 //! What should happen to frames, according to the model and the limits of netfilter.
 
-use netsplit_model::policy::{Action, PlannedRule};
+use netsplit_spec::policy::{Action, PlannedRule};
 use probe_ebpf::{
     abi::Way,
     decode::protocol,

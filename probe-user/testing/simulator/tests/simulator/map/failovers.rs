@@ -1,13 +1,14 @@
 //! The tier `failovers`. The simulated cluster always chooses n2 if it can.
 
-use netsplit_model::{accept::TimeLimit, consequence::Consequence};
+use netsplit_base::consequence::Consequence;
+use netsplit_spec::accept::TimeLimit;
 
 use super::*;
-use netsplit_judge::{
+use netsplit_run::{
     map::{LeaderLoss, NextFailover},
     migration::{of_stored_map, revision_of_map},
-    scenario::{PreparedScenario, Scenario},
 };
+use netsplit_scenario::{PreparedScenario, Scenario};
 
 const BETWEEN_FOLLOWERS: &str = "follower ✂ other follower";
 const FOLLOWER_ALONE: &str = "follower ✂ all others";

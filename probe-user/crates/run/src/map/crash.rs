@@ -1,0 +1,99 @@
+//! `--then crash` for a scenario: its leader loses its power before the last fault ends.
+
+use toml_edit::{Array, DocumentMut, InlineTable, Item, Value};
+
+use super::{LeaderEvent, Times, limits, scenario::accept_table};
+use netsplit_scenario::{Scenario, Step, StepKind};
+use netsplit_spec::cluster::Inventory;
+
+/// Returns the text of a scenario with the same faults and a crash. It has none of the expectations, because they are about another run.
+pub fn with_a_crash(scenario: &Scenario, cluster: &Inventory) -> String {
+    let mut file: DocumentMut = scenario.text.parse().unwrap_or_default();
+    let mut cluster = Inventory {
+        accept: scenario.accept.strictest(&cluster.accept, cluster.writers()),
+        ..cluster.clone()
+    };
+    // The cluster has one more node to bring back.
+    cluster.accept.recovery = None;
+    let times = Times::of(&cluster, None).longer();
+    let mut steps = match file.remove("step").map(Item::into_value) {
+        Some(Ok(Value::Array(steps))) => steps,
+        _ => Array::new(),
+    };
+    let kept = steps_before_the_crash(&scenario.steps);
+    while steps.len() > kept {
+        steps.remove(kept);
+    }
+    steps.push(InlineTable::from_iter([("power_off", Value::from(true)), ("node", Value::from("@leader"))]));
+    steps.push(InlineTable::from_iter([("wait", format!("{}s", times.outage_s))]));
+    steps.push(InlineTable::from_iter([
+        ("until", "writing".to_owned()),
+        ("within", format!("{}s", times.after_s)),
+    ]));
+    for step in steps.iter_mut() {
+        step.decor_mut().set_prefix("\n  ");
+    }
+    steps.set_trailing("\n");
+    for key in ["expect", "deviation", "document", "row", "accept"] {
+        file.remove(key);
+    }
+    file["title"] = format!("{}; then the leader crashes", scenario.title.trim_end_matches('.')).into();
+    file["step"] = steps.into();
+    let limits = limits::of_a_policy(&cluster, times, Some(LeaderEvent::Crash));
+    format!("{file}\n{}\n", accept_table(&limits, None))
+}
+
+/// Returns the number of steps before those that end the last fault. That is all of them if none ends it.
+fn steps_before_the_crash(steps: &[Step]) -> usize {
+    let restores = |step: &Step| match &step.kind {
+        StepKind::Act(act) => act.action.restores(),
+        kind => matches!(kind, StepKind::Revert(_)),
+    };
+    let Some(last) = steps.iter().rposition(restores) else { return steps.len() };
+    steps[..last].iter().rposition(|step| !restores(step)).map_or(0, |index| index + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, path::Path};
+
+    use super::*;
+    use crate::map::tests::patroni;
+
+    fn crashed(scenario: &Scenario) -> Scenario {
+        let text = with_a_crash(scenario, &patroni());
+        Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}\n{error:?}"))
+    }
+
+    #[test]
+    fn the_crash_comes_before_the_last_fault_ends() {
+        const CUT: &str = "{ as = 'a', rule = [{ node = '@leader', action = 'drop' }] }, { wait = '9s' }";
+        const STOP: &str = "{ stop = 'patroni', node = '@any-replica' }";
+        for (steps, before) in [
+            (CUT.to_owned(), 2),
+            (format!("{CUT}, {{ revert = true }}, {{ wait = '1s' }}"), 2),
+            (format!("{STOP}, {CUT}, {{ revert = 'a' }}, {{ start = 'patroni', node = '@any-replica' }}"), 3),
+            (
+                format!(
+                    "{STOP}, {CUT}, {{ revert = 'a' }}, {{ wait = '5s' }}, {{ start = 'patroni', node = '@any-replica' }}"
+                ),
+                5,
+            ),
+        ] {
+            let text = format!("title = 't'\nstep = [{steps}]\nexpect = [{{ that = 'leader-unchanged' }}]");
+            let scenario = crashed(&Scenario::parse("s", "s", &text).unwrap());
+            let crash = scenario.steps.iter().position(|step| step.in_words().starts_with("power"));
+            assert_eq!((crash, scenario.expectations.len()), (Some(before), 0), "{}", scenario.text);
+        }
+    }
+
+    #[test]
+    fn each_row_of_the_procedure_can_end_with_a_crash() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../policies/patroni-ha");
+        for path in fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()) {
+            if !path.ends_with("suite.toml") {
+                assert!(crashed(&Scenario::load(&path).unwrap()).title.ends_with("then the leader crashes"));
+            }
+        }
+    }
+}

@@ -62,7 +62,8 @@ pub use health::{Checkup, Health, Hopeless, health, lacks_for_a_fault, lacks_now
 pub use history::{ClientHistory, History, RoleHistory, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};
-pub use marks::{checkpoint, clean_up, end_of_steps, put_back};
+pub(crate) use marks::clean_up;
+pub use marks::{checkpoint, end_of_steps, put_back};
 pub use members::{member_back, touched};
 pub use metrics::{AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, before};
 pub use moves::outdated_cuts;
@@ -70,7 +71,7 @@ pub use operations::{Read, WRITE_PAUSE, Write};
 pub use overlap::TwoPrimaries;
 pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::two_primaries;
-pub use queries::{longest_wait_before, metrics, outages, stops};
+pub use queries::{longest_wait_before, metrics, outages};
 pub use transition::{Transition, TransitionKind};
 pub use transitions::{FLAP, Follower, transitions};
 pub use view::{View, new_leader, setup};

@@ -24,7 +24,7 @@ pub fn end_of_steps<'e>(ordered: &[&'e Event]) -> Option<(BootInstant, &'e StepM
 }
 
 /// Returns when the steps ended, if a fault was still in force then, and netsplit's clean-up has ended it.
-pub fn clean_up(ordered: &[&Event]) -> Option<BootInstant> {
+pub(crate) fn clean_up(ordered: &[&Event]) -> Option<BootInstant> {
     let (end, last) = end_of_steps(ordered).filter(|(_, last)| !last.begins())?;
     let undoes =
         |mark: &StepMark| mark.is_undo() && mark.action.as_ref().is_some_and(|it| it.outcome.is_some());

@@ -19,7 +19,7 @@ pub fn outages(events: &[&Event]) -> Vec<Outage> {
 }
 
 /// Does the same with the record's coverage.
-pub fn stops(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
+pub(crate) fn stops(events: &[&Event], coverage: &Coverage) -> Vec<Outage> {
     read_client(APP, events, coverage).stops()
 }
 

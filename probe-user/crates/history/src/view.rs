@@ -281,13 +281,13 @@ impl View {
     }
 
     /// Returns the leader if `HAProxy` sends writes to no node.
-    pub fn unserved_leader(&self) -> Option<&str> {
+    pub(crate) fn unserved_leader(&self) -> Option<&str> {
         self.holder().filter(|_| self.served_as_primary().is_some_and(|nodes| nodes.is_empty()))
     }
 
     /// Returns whether the node takes part in the cluster, as far as it is watched: its member key exists, its REST API answers 200, and it
     /// is UP in at least one proxy of `HAProxy`. Without Patroni, it leads or follows.
-    pub fn takes_part(&self, node: &str) -> bool {
+    pub(crate) fn takes_part(&self, node: &str) -> bool {
         let key = self.members.get(node).is_none_or(Option::is_some);
         let rest = self.rest.get(node).is_none_or(|rest| rest.status() == Some(200));
         let has_role = self.roles.of(node).is_none_or(NodeRole::is_up);

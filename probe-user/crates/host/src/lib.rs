@@ -78,5 +78,4 @@ pub use stat::{
 pub use stat::{descendants_of, file_of};
 pub use threads::{block_on, on_own_thread};
 pub use unit::unit_of;
-pub use versions::installed_servers;
 pub use versions::servers_of;

@@ -100,7 +100,7 @@ impl Shell {
     }
 
     /// Adds the variables to a command's environment, with today's addresses.
-    pub fn give_variables(&self, command: &mut Command) {
+    pub(crate) fn give_variables(&self, command: &mut Command) {
         command.envs(&self.variables);
         for (name, value) in WITH_ADDRESSES.iter().filter_map(|name| self.variables.get_key_value(*name)) {
             command.env(name, with_addresses_now(value));

@@ -9,7 +9,7 @@ use netsplit_spec::cluster::{Inventory, Node};
 static SERVERS: OnceLock<BTreeMap<String, String>> = OnceLock::new();
 
 /// Returns the versions of the installed servers, by program. A program that does not answer is left out.
-pub fn installed_servers() -> BTreeMap<String, String> {
+pub(crate) fn installed_servers() -> BTreeMap<String, String> {
     SERVERS.get_or_init(ask).clone()
 }
 

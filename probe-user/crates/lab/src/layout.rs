@@ -117,7 +117,7 @@ impl Layout {
     }
 
     /// Returns the path of the configuration with which `patronictl` finds the cluster.
-    pub fn patronictl_config(&self) -> PathBuf {
+    pub(crate) fn patronictl_config(&self) -> PathBuf {
         self.root().join("patronictl.yml")
     }
 
@@ -144,10 +144,6 @@ impl Layout {
 
     pub fn pid_file(&self, host: Machine, daemon: &str) -> PathBuf {
         self.on(host).pid_file(daemon)
-    }
-
-    pub fn haproxy_socket(&self) -> PathBuf {
-        self.on(Machine::HA).haproxy_socket()
     }
 
     pub(crate) fn on(&self, machine: Machine) -> Place {
@@ -238,7 +234,7 @@ pub struct Machine {
 }
 
 impl Machine {
-    pub const PG1: Self = Self::at("pg1", 11);
+    pub(crate) const PG1: Self = Self::at("pg1", 11);
     pub const PG2: Self = Self::at("pg2", 12);
     pub const PG3: Self = Self::at("pg3", 13);
     /// Runs etcd, if that has one member.
@@ -333,7 +329,7 @@ mod tests {
         // PostgreSQL adds `.lock` to its socket's name; HAProxy binds to a temporary name first.
         for socket in [
             layout.socket_dir(Machine::PG1).join(".s.PGSQL.5432.lock"),
-            layout.haproxy_socket().with_extension("sock.12345678.tmp"),
+            layout.on(Machine::HA).haproxy_socket().with_extension("sock.12345678.tmp"),
         ] {
             assert!(socket.as_os_str().len() < 107, "{}", socket.display());
         }

@@ -24,7 +24,7 @@ pub use discover::{discover, discover_machine};
 pub use examine::judge_log;
 pub use observe::{
     patroni::log::{LogEntries, ServerLogs},
-    postgres::{clients::identity_now, refused_logins::remember_refused_logins},
+    postgres::refused_logins::remember_refused_logins,
 };
 pub use paths::{read_machine, try_paths};
 pub use system::{Postgres, look_inside};

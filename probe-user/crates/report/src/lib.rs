@@ -71,8 +71,7 @@ pub use run_files::write;
 pub use timeline::{Line, is_main, line_of, signed};
 pub use tone::Tone;
 pub use trace_events::trace_events;
+pub use traffic::TrafficTable;
+pub(crate) use verdict::WarnedRuns;
+pub use verdict::{warnings_beside, warnings_in_words};
 pub use written::{is_writable, write_files};
-pub use {
-    traffic::TrafficTable,
-    verdict::{WarnedRuns, warnings_beside, warnings_in_words},
-};

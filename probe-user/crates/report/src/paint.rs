@@ -20,7 +20,7 @@ impl Paint {
         }
     }
 
-    pub fn bold(self, text: &str) -> String {
+    pub(crate) fn bold(self, text: &str) -> String {
         self.text(text, Style::new().bold())
     }
 

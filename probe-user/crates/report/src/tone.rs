@@ -20,7 +20,7 @@ pub enum Tone {
 impl Tone {
     /// Returns the tone of a result that can have a warning. With one, it is never green.
     #[must_use]
-    pub fn with_warning(self, has_warning: bool) -> Self {
+    pub(crate) fn with_warning(self, has_warning: bool) -> Self {
         if has_warning && self == Self::Good { Self::Change } else { self }
     }
 

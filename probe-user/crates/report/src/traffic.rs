@@ -19,7 +19,7 @@ pub struct TrafficTable {
 
 impl TrafficTable {
     /// The last two have numbers.
-    pub const COLUMNS: [&str; 6] =
+    pub(crate) const COLUMNS: [&str; 6] =
         ["Node", "Rule", "Peer", "Server's port", "Real packets", "netsplit's own"];
 
     /// `name_of_cut` returns the words for a cut's id. They are needed only if there are several cuts.

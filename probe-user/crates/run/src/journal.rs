@@ -74,7 +74,7 @@ impl<N: Serialize> Journal<N> {
     }
 
     /// Appends an entry without the secrets that this process knows.
-    pub fn append_masked(&mut self, entry: N) -> Result<(), JournalError>
+    pub(crate) fn append_masked(&mut self, entry: N) -> Result<(), JournalError>
     where
         N: DeserializeOwned,
     {

@@ -73,7 +73,7 @@ impl Recorder {
     }
 
     /// Does the same as [`Recorder::create`], for a record without these secrets.
-    pub fn masking(run_dir: &Path, secrets: Arc<Secrets>) -> Result<Self, RecordError> {
+    pub(crate) fn masking(run_dir: &Path, secrets: Arc<Secrets>) -> Result<Self, RecordError> {
         let path = run_dir.join(EVENTS_FILE);
         let file = create_record(run_dir, EVENTS_FILE)
             .map_err(|source| RecordError::Create { path: path.clone(), source })?;

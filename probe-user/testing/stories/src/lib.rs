@@ -50,7 +50,7 @@ pub fn boot(at: f64) -> BootInstant {
 }
 
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "stories are short and positive")]
-pub fn milliseconds(seconds: f64) -> u64 {
+pub(crate) fn milliseconds(seconds: f64) -> u64 {
     (seconds * 1e3).round() as u64
 }
 

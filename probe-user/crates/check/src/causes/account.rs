@@ -22,7 +22,7 @@ const MOST_LOSSES: usize = 3;
 
 /// All that explains a run.
 #[derive(Default)]
-pub struct Account {
+pub(crate) struct Account {
     pub phases: Vec<Phase>,
     pub losses: Vec<Loss>,
     /// The causes of the subject that comes first, and then the others in the order of their first events.
@@ -32,7 +32,7 @@ pub struct Account {
 
 /// An account, with the timeline of each harm.
 #[derive(Default)]
-pub struct Explanation {
+pub(crate) struct Explanation {
     pub account: Account,
     pub faults: Vec<MadeFault>,
     pub reasons: Vec<Reason>,
@@ -42,7 +42,7 @@ pub struct Explanation {
 
 impl Explanation {
     /// The first of the `failures` of which something is known is explained first. Without `figures`, a partial outage has no reason.
-    pub fn new(
+    pub(crate) fn new(
         run: &Run<'_>,
         system: &dyn Explained,
         failures: &[Subject],
@@ -162,11 +162,6 @@ impl<'r, 'f> ExplainedWait<'r, 'f> {
 }
 
 impl Account {
-    /// The first of the `failures` of which something is known is explained first.
-    pub fn of(run: &Run<'_>, system: &dyn Explained, failures: &[Subject]) -> Self {
-        Explanation::new(run, system, failures, None).account
-    }
-
     /// Gives a phase the advice for its obstacles, unless any phase has that advice already.
     fn add_advice_on_closed_paths(&mut self, run: &Run<'_>, obstacles: &Obstacles) {
         for place in 0..self.phases.len() {

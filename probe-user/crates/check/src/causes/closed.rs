@@ -87,7 +87,7 @@ impl Run<'_> {
     }
 
     /// Returns the closed paths that keep a node from each member of the store that has a quorum.
-    pub fn closed_to_the_store(&self, node: &str, at: BootInstant) -> Option<ClosedPaths> {
+    pub(crate) fn closed_to_the_store(&self, node: &str, at: BootInstant) -> Option<ClosedPaths> {
         let (own, of_peers) =
             (self.closed(PathUse::Store, at).from(&[node]), self.closed(PathUse::StorePeer, at).fully());
         let (up, count) = self.store_members(at);
@@ -100,7 +100,12 @@ impl Run<'_> {
     }
 
     /// Does the same, but takes a path that lets some packets pass only if the node has lost its member key, or has demoted itself.
-    pub fn kept_from_the_store(&self, node: &str, view: &View, at: BootInstant) -> Option<ClosedPaths> {
+    pub(crate) fn kept_from_the_store(
+        &self,
+        node: &str,
+        view: &View,
+        at: BootInstant,
+    ) -> Option<ClosedPaths> {
         let paths = self.closed_to_the_store(node, at)?;
         let is_seen =
             || view.members.get(node) == Some(&None) || self.demoted_without_the_store(node, at).is_some();
@@ -118,7 +123,7 @@ impl Run<'_> {
 
     /// Returns the closed paths without which a standby would have reached a quorum, if the store has none. It leaves out the member on
     /// the old leader, unless that is needed. Returns `None` if open ports would not bring the quorum back.
-    pub fn closed_within_the_store(
+    pub(crate) fn closed_within_the_store(
         &self,
         standby: &str,
         old_leader: &str,
@@ -141,7 +146,7 @@ impl Run<'_> {
     }
 
     /// Returns whether a cut keeps a member of the store from a majority of its members.
-    pub fn is_cut_from_the_store(&self, member: &str, at: BootInstant) -> bool {
+    pub(crate) fn is_cut_from_the_store(&self, member: &str, at: BootInstant) -> bool {
         let (closed, members) = (self.closed(PathUse::StorePeer, at), self.store_machines());
         let working = with_majority(&members, members.len(), |one, other| closed.separates(one, other));
         members.contains(&member) && !working.contains(&member)
@@ -203,7 +208,7 @@ impl ClosedPaths {
     }
 
     /// Returns whether all traffic is cut between the ends of one of them.
-    pub fn is_one_severed(&self) -> bool {
+    pub(crate) fn is_one_severed(&self) -> bool {
         self.0.iter().any(|closed| closed.is_severed)
     }
 
@@ -215,17 +220,17 @@ impl ClosedPaths {
 
     /// Leaves out the paths that are only hindered.
     #[must_use]
-    pub fn fully(self) -> Self {
+    pub(crate) fn fully(self) -> Self {
         self.only(|path| path.closed_by.is_some())
     }
 
     /// Returns whether they only have a delay or a throttle, as the path to a distant site has.
-    pub fn are_only_slow(&self) -> bool {
+    pub(crate) fn are_only_slow(&self) -> bool {
         self.paths().all(|path| matches!(path.hindered_by, Some(Action::Delay | Action::Throttle)))
     }
 
     /// Returns `None` if no path is closed.
-    pub fn some(self) -> Option<Self> {
+    pub(crate) fn some(self) -> Option<Self> {
         if self.0.is_empty() { None } else { Some(self) }
     }
 
@@ -274,7 +279,7 @@ impl ClosedPaths {
     }
 
     /// Returns words such as `pg2 and pg3 need`.
-    pub fn who_needs(&self) -> String {
+    pub(crate) fn who_needs(&self) -> String {
         let sources = self.sources();
         format!(
             "{} {}",
@@ -289,7 +294,7 @@ impl ClosedPaths {
     }
 
     /// Returns words such as `on port 8008, which the cut drops`.
-    pub fn on_ports(&self) -> String {
+    pub(crate) fn on_ports(&self) -> String {
         format!("on {}, {}", self.ports(), self.under_the_cut())
     }
 
@@ -315,7 +320,7 @@ impl ClosedPaths {
     }
 
     /// Returns whether each of them lets some packets pass. Such a path is a reason only if no other one is known.
-    pub fn are_partial(&self) -> bool {
+    pub(crate) fn are_partial(&self) -> bool {
         !self.0.is_empty() && self.paths().all(is_partial)
     }
 

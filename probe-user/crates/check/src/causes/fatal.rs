@@ -66,7 +66,7 @@ const LONGEST: usize = 180;
 
 /// A server's fatal words, and the entry of the log that has them.
 #[derive(Clone, Copy)]
-pub struct Fatal<'r> {
+pub(crate) struct Fatal<'r> {
     pub event: &'r Event,
     pub words: &'r str,
 }
@@ -126,7 +126,7 @@ pub(crate) fn is_a_refused_login(line: &str) -> bool {
 /// Returns the worst words in a node's logs between two moments. Of equal ones, it returns the last.
 ///
 /// Patroni's log goes before PostgreSQL's own. It says why a rewind failed, and the other then repeats what follows from that.
-pub fn of<'r>(run: &Run<'r>, node: &str, from: BootInstant, to: BootInstant) -> Option<Fatal<'r>> {
+pub(crate) fn of<'r>(run: &Run<'r>, node: &str, from: BootInstant, to: BootInstant) -> Option<Fatal<'r>> {
     let events = run.evidence.events.iter().rev().copied();
     worst(events.filter(|event| event.node.as_deref() == Some(node) && (from..=to).contains(&event.boot_ns)))
 }
@@ -145,7 +145,7 @@ fn worst<'r>(events: impl Iterator<Item = &'r Event>) -> Option<Fatal<'r>> {
 }
 
 /// Returns the first line of a server's or a client's words as a quotation.
-pub fn quoted(words: &str) -> String {
+pub(crate) fn quoted(words: &str) -> String {
     let line = words.lines().next().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
     // Reports show text between backticks as code.
     format!("«{}»", in_short(&line.replace('`', "'"), LONGEST))

@@ -11,7 +11,7 @@
 mod account;
 mod application;
 mod closed;
-pub mod fatal;
+pub(crate) mod fatal;
 mod further_outages;
 mod groups;
 mod known_lines;
@@ -39,34 +39,34 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-pub use account::Account;
-pub use account::Explanation;
-pub use application::of_applications;
+pub(crate) use account::Account;
+pub(crate) use account::Explanation;
+pub(crate) use application::of_applications;
+pub use closed::ClosedPaths;
 pub use known_lines::{known_entry, known_line};
-pub use losses::{Loss, Lost};
+pub use losses::Loss;
+pub(crate) use losses::Lost;
 use netsplit_history::{Accepted, Figures};
 use netsplit_scenario::{Check, Expectation};
-pub use news::lasting_errors;
+pub(crate) use news::lasting_errors;
 pub use news::{LineLimit, Quote, UnquotedLines};
-pub use outages::{ExplainedOutage, each_outage};
+pub(crate) use outages::each_outage;
+pub use phases::StandbyReason;
 pub use phases::{Phase, PhaseState};
 pub use postgres_log::LogFilter;
-pub use roles::BY_ROLES;
-pub use run::{Run, Takeover, earlier, lasted, later, synchronous};
-pub use {
-    closed::ClosedPaths,
-    phases::StandbyReason,
-    reasons::{Condition, HarmKind, LineKind, MadeFault, Reason, ReasonLine},
-    run::ELECTION,
-    slow_stream::{STREAM_TIMEOUT, SlowStreams},
-    unreplicated::Unreplicated,
-};
+pub use reasons::{Condition, HarmKind, LineKind, MadeFault, Reason, ReasonLine};
+pub(crate) use roles::BY_ROLES;
+pub(crate) use run::ELECTION;
+pub use run::Run;
+pub(crate) use run::{Takeover, earlier, lasted, later, synchronous};
+pub(crate) use slow_stream::{STREAM_TIMEOUT, SlowStreams};
+pub use unreplicated::Unreplicated;
 
 /// A function that returns a cause if the record has its evidence.
-pub type Finder = fn(&Run<'_>) -> Option<Cause>;
+pub(crate) type Finder = fn(&Run<'_>) -> Option<Cause>;
 
 /// What a kind of system adds to the account of a run.
-pub trait Explained {
+pub(crate) trait Explained {
     /// Returns its causes, in the order of the sentences in a phase.
     fn causes(&self) -> &'static [Finder];
 
@@ -194,20 +194,20 @@ impl Cause {
     }
 
     #[must_use]
-    pub fn for_standbys(self, standbys: Vec<StandbyReason>) -> Self {
+    pub(crate) fn for_standbys(self, standbys: Vec<StandbyReason>) -> Self {
         Self { standbys, ..self }
     }
 
     /// Names the machines that it is about, and the time for which its condition held.
     #[must_use]
-    pub fn holding(self, machines: &[&str], time: Range<BootInstant>) -> Self {
+    pub(crate) fn holding(self, machines: &[&str], time: Range<BootInstant>) -> Self {
         let machines = machines.iter().map(|machine| (*machine).to_owned()).collect();
         Self { condition: Some(Condition { machines, time }), ..self }
     }
 
     /// Adds facts to `because`. Each gets a line of its own in a timeline.
     #[must_use]
-    pub fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
+    pub(crate) fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
         if self.lines.is_empty() && !self.because.is_empty() {
             self.lines.push(self.because);
         }
@@ -234,14 +234,14 @@ impl Cause {
 impl Advice {
     /// Names the setting as the user's own configuration does, if a lab has another key for it.
     #[must_use]
-    pub fn called(self, setting: &str) -> Self {
+    pub(crate) fn called(self, setting: &str) -> Self {
         Self { setting: setting.to_owned(), ..self }
     }
 }
 
 impl Subject {
     /// Returns the subjects of what has failed: the recovery, these expectations, and the limits.
-    pub fn of_failures(recovery: Accepted, failed: &[&Expectation], figures: &Figures) -> Vec<Self> {
+    pub(crate) fn of_failures(recovery: Accepted, failed: &[&Expectation], figures: &Figures) -> Vec<Self> {
         let of_check = |failed: &&Expectation| match failed.check {
             Check::WritesLost { .. } => vec![Self::LostWrites],
             Check::TwoWritablePrimaries { .. } => vec![Self::SplitBrain],

@@ -2,7 +2,7 @@
 
 pub const ASYNCHRONOUS_REPLICATION: &str = "asynchronous-replication";
 pub const DEMOTED_WITHOUT_STORE: &str = "demoted-without-store";
-pub const FAILOVER: &str = "failover";
+pub(crate) const FAILOVER: &str = "failover";
 pub const LAG: &str = "lag";
 pub const LEADER_FORGOT: &str = "leader-forgot";
 pub const LEADER_KEPT_KEY: &str = "leader-kept-key";

@@ -15,7 +15,7 @@ use netsplit_spec::clients::{APP, client_in_words};
 /// To divide an outage into phases reads the whole record. So only the longest ones get that, and the others the client's error.
 const MOST_DIVIDED: usize = 100;
 
-pub struct ExplainedOutage {
+pub(crate) struct ExplainedOutage {
     pub outage: Outage,
     /// Whether a gap of the client can hide a part of it.
     pub has_gap: bool,
@@ -47,7 +47,7 @@ pub(crate) fn distinct_waits<'r>(run: &Run<'r>, is_part_of: fn(Outage, Outage) -
 }
 
 /// Returns the outages in order.
-pub fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage> {
+pub(crate) fn each_outage(run: &Run<'_>, system: &dyn Explained) -> Vec<ExplainedOutage> {
     let waits_of_app = run.history.client(APP).map(ClientHistory::waits);
     let mut all = Vec::new();
     for wait @ Wait { client, outage, .. } in distinct_waits(run, overlap) {

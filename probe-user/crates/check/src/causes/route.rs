@@ -162,7 +162,7 @@ impl Run<'_> {
     }
 
     /// Returns whether clients would not have reached another leader either.
-    pub fn is_route_broken(&self, leader: &str, at: BootInstant) -> bool {
+    pub(crate) fn is_route_broken(&self, leader: &str, at: BootInstant) -> bool {
         let are_all_closed = |used_for| {
             let closed = self.closed(used_for, at).fully().some();
             closed.is_some_and(|closed| self.needed(used_for).all(|path| closed.has(&path.from, &path.to)))

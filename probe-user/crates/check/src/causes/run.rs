@@ -27,7 +27,7 @@ use netsplit_spec::{
 };
 
 /// The seconds that an election takes beyond one round of Patroni. Each standby waits 2 s for the old primary's answer.
-pub const ELECTION: u64 = 5;
+pub(crate) const ELECTION: u64 = 5;
 
 /// A run whose causes are looked for.
 pub struct Run<'r> {
@@ -53,7 +53,7 @@ pub struct Run<'r> {
 }
 
 /// A node took the leader key from another one.
-pub struct Takeover<'r> {
+pub(crate) struct Takeover<'r> {
     pub old: &'r str,
     pub new: &'r str,
     pub event: &'r Event,
@@ -135,7 +135,7 @@ impl<'r> Run<'r> {
     }
 
     /// Returns the place of the longest such phase. A pause that is no outage has none.
-    pub fn longest_phase(&self, wanted: impl Fn(&Stretch) -> bool) -> Option<usize> {
+    pub(crate) fn longest_phase(&self, wanted: impl Fn(&Stretch) -> bool) -> Option<usize> {
         self.wait.filter(|wait| wait.outage.is_stop())?;
         (0..self.phases.len())
             .filter(|place| wanted(&self.phases[*place]))
@@ -143,7 +143,7 @@ impl<'r> Run<'r> {
     }
 
     /// Returns the place of the phase in which a standby under Patroni should have taken over.
-    pub fn late_takeover(&self) -> Option<usize> {
+    pub(crate) fn late_takeover(&self) -> Option<usize> {
         if self.environment.kind() != SystemKind::Patroni {
             return None;
         }
@@ -196,17 +196,17 @@ impl<'r> Run<'r> {
     }
 
     /// Returns whether the client finds the leader itself, and not through a proxy or a Service.
-    pub fn chooses_its_node(&self, client: &ClientHistory) -> bool {
+    pub(crate) fn chooses_its_node(&self, client: &ClientHistory) -> bool {
         client.plan.as_ref().is_some_and(|plan| plan.route.contains("target_session_attrs"))
             || self.lab_value(lab_setting::ROUTE) == Some("hosts")
     }
 
     /// Returns whether the nodes are pods or containers.
-    pub fn is_in_containers(&self) -> bool {
+    pub(crate) fn is_in_containers(&self) -> bool {
         self.is_in_pods() || self.places().any(|it| matches!(it, Target::Container(_)))
     }
 
-    pub fn is_in_pods(&self) -> bool {
+    pub(crate) fn is_in_pods(&self) -> bool {
         !self.evidence.last.kubernetes.pods.is_empty() || self.places().any(|it| matches!(it, Target::Pod(_)))
     }
 
@@ -260,7 +260,7 @@ impl<'r> Run<'r> {
     }
 
     /// Returns the long gap that one of these things has at a moment.
-    pub fn gap_at(&self, of: &[Watched], at: BootInstant) -> Option<&'r Unseen> {
+    pub(crate) fn gap_at(&self, of: &[Watched], at: BootInstant) -> Option<&'r Unseen> {
         self.evidence.coverage.gaps(of).find(|gap| gap.is_long() && gap.since <= at && at < gap.end())
     }
 
@@ -290,7 +290,7 @@ impl<'r> Run<'r> {
     }
 
     /// Returns each change of the leader after the zero, in order.
-    pub fn takeovers(&self) -> Vec<Takeover<'r>> {
+    pub(crate) fn takeovers(&self) -> Vec<Takeover<'r>> {
         let held: Vec<_> =
             self.all::<Option<LeaderKey>>().filter_map(|(event, key)| Some((event, key.as_ref()?))).collect();
         let pairs = held.iter().zip(held.iter().skip(1));
@@ -300,12 +300,12 @@ impl<'r> Run<'r> {
     }
 
     /// Returns the first outage that overlaps a time.
-    pub fn outage_between(&self, from: BootInstant, to: BootInstant) -> Option<&Outage> {
+    pub(crate) fn outage_between(&self, from: BootInstant, to: BootInstant) -> Option<&Outage> {
         self.outages.iter().find(|outage| outage.begin <= to && from <= outage.seen_until)
     }
 
     /// Returns the value with which the lab was made. `None` if it has the default, or if the cluster is no lab.
-    pub fn lab_value(&self, key: &str) -> Option<&'r str> {
+    pub(crate) fn lab_value(&self, key: &str) -> Option<&'r str> {
         lab_setting::value(&self.environment.lab.as_ref()?.set, key)
     }
 
@@ -342,13 +342,13 @@ impl<'r> Run<'r> {
         })
     }
 
-    pub fn witness(&self, event: &Event, shows: impl Into<String>) -> Witness {
+    pub(crate) fn witness(&self, event: &Event, shows: impl Into<String>) -> Witness {
         Witness { line: event.line, at_s: self.zero.seconds(event.boot_ns), shows: shows.into() }
     }
 }
 
 /// Returns the synchronous ones of these standbys.
-pub fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
+pub(crate) fn synchronous(standbys: Option<&Standbys>) -> Vec<&str> {
     let all = standbys.into_iter().flatten();
     all.filter(|(_, it)| it.is_synchronous()).map(|(name, _)| name.as_str()).collect()
 }
@@ -363,16 +363,16 @@ pub(crate) fn most_frequent<'e>(errors: impl Iterator<Item = &'e str>) -> Option
 }
 
 /// Returns the time between two moments in words.
-pub fn lasted(from: BootInstant, to: BootInstant) -> String {
+pub(crate) fn lasted(from: BootInstant, to: BootInstant) -> String {
     in_seconds(to.seconds_after(from))
 }
 
 /// Returns a moment some seconds earlier.
-pub fn earlier(at: BootInstant, seconds: u64) -> BootInstant {
+pub(crate) fn earlier(at: BootInstant, seconds: u64) -> BootInstant {
     at - Duration::from_secs(seconds)
 }
 
 /// Returns a moment some seconds later.
-pub fn later(at: BootInstant, seconds: u64) -> BootInstant {
+pub(crate) fn later(at: BootInstant, seconds: u64) -> BootInstant {
     at + Duration::from_secs(seconds)
 }

@@ -14,7 +14,7 @@ pub(crate) const NAME: &str = "slow-stream";
 const SHORTEST: Duration = Duration::from_secs(6);
 
 /// The proposed timeout of both ends of a stream.
-pub const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the cause for a system whose labs cannot measure the advice.
 pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
@@ -23,7 +23,7 @@ pub(crate) fn cause(run: &Run<'_>) -> Option<Cause> {
 }
 
 /// The standbys whose streams stood still long after a revert, although both ends ran all the time.
-pub struct SlowStreams<'r> {
+pub(crate) struct SlowStreams<'r> {
     standbys: Vec<&'r str>,
     /// When the last cut ended.
     revert: BootInstant,
@@ -32,7 +32,7 @@ pub struct SlowStreams<'r> {
 }
 
 impl<'r> SlowStreams<'r> {
-    pub fn find(run: &Run<'r>) -> Option<Self> {
+    pub(crate) fn find(run: &Run<'r>) -> Option<Self> {
         let revert = run.all::<Reverted>().next_back()?.0.boot_ns;
         let leader = run.evidence.last.holder()?;
         // A reset ends a stream, so there is nothing to send again.
@@ -108,7 +108,7 @@ fn shorter_timeouts() -> Advice {
 
 impl SlowStreams<'_> {
     /// Returns the cause in words, without advice.
-    pub fn cause(&self, run: &Run<'_>) -> Cause {
+    pub(crate) fn cause(&self, run: &Run<'_>) -> Cause {
         let standbys = in_a_row(self.standbys.iter().copied(), "and");
         let time = lasted(self.revert, self.last.until);
         let (what, seen, shows) = if self.last.has_ended {
@@ -125,7 +125,7 @@ impl SlowStreams<'_> {
     }
 
     /// Returns what the proposed timeouts do, and what they cost.
-    pub fn effect() -> String {
+    pub(crate) fn effect() -> String {
         let seconds = STREAM_TIMEOUT.as_secs();
         format!(
             "with `wal_sender_timeout={seconds}s` ends a silent stream, so that the standby connects again. \

@@ -57,7 +57,7 @@ impl<'r> Unreplicated<'r> {
     }
 
     /// Returns whether the writes were still on the primary alone when the last fault ended. That is where `--then crash` stops the primary.
-    pub fn lasts_to_the_end_of_the_fault(&self, run: &Run<'_>) -> bool {
+    pub(crate) fn lasts_to_the_end_of_the_fault(&self, run: &Run<'_>) -> bool {
         let Some((_, fault_end)) = run.history.fault else { return false };
         // A record without a revert or an action, such as a recording, has no moment for that crash.
         let Some(last_change) = put_back(&run.evidence.events) else { return false };
@@ -66,7 +66,7 @@ impl<'r> Unreplicated<'r> {
     }
 
     /// Returns whether the primary kept its place, so that the run does not show what its crash would have lost.
-    pub fn is_crash_untried(&self, run: &Run<'_>) -> bool {
+    pub(crate) fn is_crash_untried(&self, run: &Run<'_>) -> bool {
         let wait = self.time.longest;
         let halfway = wait.acknowledged + wait.length() / 2;
         let is_away = |at| run.member_away(&self.time.primary, at).is_some();
@@ -122,7 +122,7 @@ fn upstream_standby(run: &Run<'_>, standby: &str, at: BootInstant) -> Option<Str
 
 impl Unreplicated<'_> {
     /// Returns the advice to open the closed paths, if there are any.
-    pub fn open_the_path(&self, run: &Run<'_>) -> Option<Advice> {
+    pub(crate) fn open_the_path(&self, run: &Run<'_>) -> Option<Advice> {
         self.closed_paths(run).advice()
     }
 

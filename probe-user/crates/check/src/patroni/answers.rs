@@ -11,7 +11,7 @@ const SUCCESS: [u16; 2] = [200, 202];
 const LONGEST: usize = 160;
 
 /// Judges the answer to the step with this name. Returns `None` if the step accepts any answer.
-pub fn judge_answer(step: &str, answer: &Answered) -> Option<Judgement> {
+pub(crate) fn judge_answer(step: &str, answer: &Answered) -> Option<Judgement> {
     let expected = format!("{} to {}", expected(answer), answer.request);
     (!answer.any)
         .then(|| Judgement::new(format!("{step}-answer"), verdict(answer), expected, observed(answer)))

@@ -25,7 +25,8 @@ mod standbys;
 mod start;
 mod store_election;
 
-pub use answers::{is_as_expected, judge_answer};
+pub use answers::is_as_expected;
+pub(crate) use answers::judge_answer;
 pub use facts::facts;
 pub use in_force::in_force;
 pub use start::{refusal, versions};
@@ -36,7 +37,7 @@ use netsplit_history::patroni::{Decision, decision};
 use netsplit_protocol::events::{Event, LogEntry};
 
 /// The account of a cluster under Patroni.
-pub const PATRONI: &dyn Explained = &Patroni;
+pub(crate) const PATRONI: &dyn Explained = &Patroni;
 
 struct Patroni;
 

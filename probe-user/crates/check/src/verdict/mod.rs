@@ -37,8 +37,8 @@ pub use grounds::{GapRecord, Ground, Grounds};
 pub use recording::{OtherCutRecord, OutageRecord, RecordingResult};
 pub use result::INTERRUPTED;
 pub use result::{
-    DeviationRecord, EarlierVerdict, GroupResult, NOT_AS_EXPECTED, RuleResult, RunResult, RunVerdict, SCHEMA,
-    StepDoes, StepRecord,
+    DeviationRecord, EarlierVerdict, GroupResult, RuleResult, RunResult, RunVerdict, StepDoes, StepRecord,
 };
+pub(crate) use result::{NOT_AS_EXPECTED, SCHEMA};
 #[cfg(test)]
 mod tests;

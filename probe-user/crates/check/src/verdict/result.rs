@@ -11,7 +11,7 @@ use netsplit_protocol::events::{Acted, Environment, LeftBehind};
 use netsplit_scenario::{Judgement, Row};
 use netsplit_spec::{proof::Edge, system::Word};
 
-pub const SCHEMA: u32 = 1;
+pub(crate) const SCHEMA: u32 = 1;
 
 /// A run and its verdict.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -276,4 +276,4 @@ pub enum StepDoes {
 pub const INTERRUPTED: &str = "interrupted";
 
 /// The beginning of a failed run's reason; the names of the expectations follow.
-pub const NOT_AS_EXPECTED: &str = "not as expected: ";
+pub(crate) const NOT_AS_EXPECTED: &str = "not as expected: ";

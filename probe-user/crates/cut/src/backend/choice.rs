@@ -28,7 +28,7 @@ use netsplit_spec::{
 
 /// Returns the interfaces on which a rule applies: those that it names, or else all that are up. Those that it spares are
 /// among them, because it may spare all; `bound_to` keeps the rule from their packets.
-pub fn holds_on<'a>(
+pub(crate) fn holds_on<'a>(
     target: &Target,
     rule: &'a PlannedRule,
     present: &'a [Interface],
@@ -89,7 +89,7 @@ impl fmt::Display for Attachment {
 
 /// How one rule is enforced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Enforcement {
+pub(crate) struct Enforcement {
     /// The hook that enforces it on incoming packets.
     pub ingress: Hook,
     /// The interfaces that it needs, and the hooks at which programs must be attached.
@@ -97,7 +97,7 @@ pub struct Enforcement {
 }
 
 /// Chooses the hook for a rule on these interfaces.
-pub fn choose(
+pub(crate) fn choose(
     choice: BackendChoice,
     rule: &PlannedRule,
     interfaces: &[&Interface],
@@ -161,7 +161,7 @@ pub(super) fn choose_among(
 
 /// Keeps one mode of XDP for each interface, because an interface can run only one. If one of its rules answers
 /// packets, all its rules use generic mode.
-pub fn one_mode_each(mut attachments: BTreeSet<(u32, Attachment)>) -> BTreeSet<(u32, Attachment)> {
+pub(crate) fn one_mode_each(mut attachments: BTreeSet<(u32, Attachment)>) -> BTreeSet<(u32, Attachment)> {
     let answers: Vec<_> =
         attachments.iter().filter(|(_, it)| *it == Attachment::XdpGeneric).map(|(at, _)| *at).collect();
     attachments.retain(|(at, attachment)| *attachment != Attachment::Xdp || !answers.contains(at));

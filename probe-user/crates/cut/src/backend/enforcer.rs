@@ -42,7 +42,7 @@ pub fn enforcer(choice: BackendChoice) -> &'static dyn Enforcer {
 
 /// Returns why `auto` uses nft for every cut on this host, or `None` if it tries eBPF first.
 pub fn why_nft() -> Option<String> {
-    Ebpf.missing()
+    Ebpf::missing()
 }
 
 /// A backend that can enforce cuts in the network namespaces of this machine.

@@ -73,7 +73,7 @@ pub(crate) fn would_cut_protected(rule: usize, address: &Protected, packet: &str
 
 impl CutError {
     /// Returns whether the host is at fault, not the request.
-    pub fn is_hosts_fault(&self) -> bool {
+    pub(crate) fn is_hosts_fault(&self) -> bool {
         matches!(
             self,
             Self::Privilege(_)

@@ -80,7 +80,7 @@ pub(super) fn change(message: LinkMessage) -> Result<(), InterfaceError> {
 }
 
 /// Creates an interface in the calling thread's network namespace.
-pub fn link(message: LinkMessage) -> Result<(), InterfaceError> {
+pub(crate) fn link(message: LinkMessage) -> Result<(), InterfaceError> {
     let flags = NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL;
     ask(RouteNetlinkMessage::NewLink(message), flags).map(drop).map_err(InterfaceError::Change)
 }

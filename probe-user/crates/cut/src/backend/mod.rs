@@ -28,7 +28,8 @@ mod whose;
 
 pub(crate) use cable::with_routers_spared;
 pub use capabilities::Capabilities;
-pub use choice::{Attachment, Enforcement, choose, holds_on, one_mode_each};
+pub use choice::Attachment;
+pub(crate) use choice::{holds_on, one_mode_each};
 pub use doubts::{has_had_nat, warn_of_doubts};
 pub use enforcer::{
     BackendOptions, Cleared, CounterSum, CounterValues, CutNamespace, ENFORCERS, Enforcer, Held, Meter,
@@ -37,7 +38,8 @@ pub use enforcer::{
 pub use error::CutError;
 pub(crate) use error::{check_ebpf_privilege, check_privilege, would_cut_protected};
 pub(crate) use fallback::with_enforcer;
-pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, interfaces, link};
+pub(crate) use interface::link;
+pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, interfaces};
 pub(crate) use lock::PATIENCE;
 pub use lock::{Busy, lock_holder};
 pub(crate) use netsplit_host::{POD_PRIVILEGE_FIX, privilege_fix};

@@ -36,13 +36,14 @@ impl HostId {
     }
 
     /// Returns a name by which the answers of several hosts can be compared. It changes if the wall clock is set.
-    pub fn unique_name(self) -> String {
+    pub(crate) fn unique_name(self) -> String {
         // Containers of systemd-nspawn and LXC have a `boot_id` of their own. All containers see in which second the kernel booted.
         let booted = read_proc_of_machine("stat").map_or(0, |stat: KernelStats| stat.btime);
         format!("{booted}/{}", self.0)
     }
 
-    pub fn is_unknown(&self) -> bool {
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    pub(crate) fn is_unknown(&self) -> bool {
         *self == Self::UNKNOWN
     }
 

@@ -24,7 +24,6 @@ pub use names::with_names_checked;
 pub use ready::{Ready, apply};
 pub use rehearsal::{check_way_to_host, rehearse};
 pub use revert::{Guard, revert, revert_all, revert_on, revert_targets};
-pub use sockets::SocketError;
 pub use ssh::Connections;
 pub use ssh::own_connections;
 pub use status::traffic;

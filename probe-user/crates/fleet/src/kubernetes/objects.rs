@@ -115,7 +115,7 @@ impl PodObject {
         container_statuses.iter().chain(ephemeral_container_statuses).find(|one| one.name == container)
     }
 
-    pub fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.status.conditions.iter().any(|one| one["type"] == "Ready" && one["status"] == "True")
     }
 

@@ -81,7 +81,7 @@ impl ClientHistory {
         self.errors.get(&(write.end, write.id)).map(String::as_str)
     }
 
-    pub fn last_error(&self) -> Option<&str> {
+    pub(crate) fn last_error(&self) -> Option<&str> {
         self.errors.values().next_back().map(String::as_str)
     }
 }

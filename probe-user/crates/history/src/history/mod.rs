@@ -162,7 +162,7 @@ impl History {
     }
 
     /// Returns how many of these rows, which the client saw, were gone after the run. `None` if that is unknown.
-    pub fn gone_of(&self, client: &ClientHistory, seen: &Rows) -> Option<usize> {
+    pub(crate) fn gone_of(&self, client: &ClientHistory, seen: &Rows) -> Option<usize> {
         let kept = self.kept_for(client)?;
         let gone = |(writer, [first, last]): (&str, [u64; 2])| {
             (first..=last).filter(|id| !kept.has(writer, *id)).count()

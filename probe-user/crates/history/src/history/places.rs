@@ -158,7 +158,7 @@ impl Layout {
     }
 
     /// Returns the hosts of a site.
-    pub fn in_site(&self, site: Word) -> impl Iterator<Item = &Host> + Clone {
+    pub(crate) fn in_site(&self, site: Word) -> impl Iterator<Item = &Host> + Clone {
         self.hosts.iter().filter(move |host| host.site == Some(site))
     }
 
@@ -173,7 +173,7 @@ impl Layout {
     }
 
     /// Returns whether these links cut a place off from all others: by itself, or with its whole site.
-    pub fn is_cut_off(&self, place: &Place<'_>, links: &[&CutLink]) -> bool {
+    pub(crate) fn is_cut_off(&self, place: &Place<'_>, links: &[&CutLink]) -> bool {
         self.is_cut_off_with_its_site(place, links) || self.is_cut_off_alone(place, links)
     }
 

@@ -16,7 +16,7 @@ use netsplit_spec::cluster::replayed_hosts;
 
 /// A member as Patroni lists it (`GET /cluster`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberView {
+pub(crate) struct MemberView {
     pub name: String,
     /// Such as `leader`, `replica`, `sync_standby`.
     pub role: String,
@@ -29,7 +29,7 @@ pub struct MemberView {
 
 /// The cluster as one Patroni lists it, as in `patronictl list`, with the replicas that stream according to the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LabView {
+pub(crate) struct LabView {
     /// The members that have a key in the DCS.
     pub members: Vec<MemberView>,
     #[serde(default, rename = "pause")]
@@ -42,7 +42,7 @@ pub struct LabView {
 
 impl LabView {
     /// Returns the member that holds the leader key.
-    pub fn leader(&self) -> Option<&MemberView> {
+    pub(crate) fn leader(&self) -> Option<&MemberView> {
         self.members.iter().find(|member| ["leader", "standby_leader"].contains(&&*member.role))
     }
 

@@ -22,7 +22,7 @@ pub(crate) mod watchdog;
 
 pub(crate) use create::create;
 pub use haproxy::ProxyServer;
-pub use health::{LabView, MemberView};
+pub(crate) use health::LabView;
 pub(crate) use inventory::{inventory, of_cluster};
 pub use machines::Pids;
 pub(crate) use machines::kill_managers;

@@ -62,7 +62,7 @@ mod watch;
 
 pub use client::{Client, ENDED_FIRST, Operations, limit, milliseconds, unless_stopped, work};
 pub use commands::SLOW_COMMAND;
-pub use commands::{Commands, examine_commands, node_role, node_roles, read_ids};
+pub use commands::{Commands, examine_commands, node_role, read_ids};
 pub use gaps::Sight;
 pub use http::{crypto_provider, http_client};
 pub use observers::{ObserveError, Observers, StopSignal};

@@ -30,13 +30,13 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use netsplit_node::observe::crypto_provider;
 use netsplit_spec::libpq::{Ssl, TlsVersion};
-pub use revoked::Revoked;
+pub(crate) use revoked::Revoked;
 use verifier::Verifier;
 use version1::Version1;
 
 /// Why the files cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum TlsError {
+pub(crate) enum TlsError {
     #[error("{file} cannot be read: {why}")]
     File { file: String, why: String },
     #[error("the certificate and its key cannot be used")]
@@ -51,7 +51,7 @@ impl TlsError {
 
 /// A client's files, in PEM format.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TlsPaths {
+pub(crate) struct TlsPaths {
     /// The authorities that the client trusts.
     pub cacert: Option<PathBuf>,
     /// The client's certificate.
@@ -61,7 +61,7 @@ pub struct TlsPaths {
 
 /// What a client needs to connect by TLS.
 #[derive(Clone, Debug)]
-pub struct Tls {
+pub(crate) struct Tls {
     verifier: Arc<Verifier>,
     /// The client's certificate and its key.
     own: Option<Arc<dyn ResolvesClientCert>>,
@@ -78,7 +78,7 @@ impl Default for Tls {
 
 impl Tls {
     /// Reads the files. `password` is that of an encrypted key. Without an authority, every server is accepted. No name is compared.
-    pub fn new(files: &TlsPaths, password: Option<&str>) -> Result<Self, TlsError> {
+    pub(crate) fn new(files: &TlsPaths, password: Option<&str>) -> Result<Self, TlsError> {
         // A file can have both.
         let own =
             files.cert.as_ref().map(|cert| identity(cert, files.key.as_ref().unwrap_or(cert), password));
@@ -98,7 +98,7 @@ impl Tls {
 
     /// Accepts only a certificate for the host that the client connects to, or for one of these names.
     #[must_use]
-    pub fn comparing_names(mut self, others: &[String]) -> Self {
+    pub(crate) fn comparing_names(mut self, others: &[String]) -> Self {
         let others = others.iter().flat_map(|name| ServerName::try_from(name.clone())).collect();
         Arc::make_mut(&mut self.verifier).other_names = Some(others);
         Self { shared: Arc::default(), ..self }
@@ -106,19 +106,19 @@ impl Tls {
 
     /// Shows the certificate of another client.
     #[must_use]
-    pub fn showing_certificate_of(self, other: &Self) -> Self {
+    pub(crate) fn showing_certificate_of(self, other: &Self) -> Self {
         Self { own: other.own.clone(), shared: Arc::default(), ..self }
     }
 
     /// Also refuses servers with these certificates. Without an authority, every server is still accepted.
     #[must_use]
-    pub fn refusing(mut self, revoked: Revoked) -> Self {
+    pub(crate) fn refusing(mut self, revoked: Revoked) -> Self {
         Arc::make_mut(&mut self.verifier).revoked = revoked;
         Self { shared: Arc::default(), ..self }
     }
 
     /// Accepts only servers whose certificate one of these authorities has signed, and whose chain allows this use of its keys.
-    pub fn trusting(mut self, pem: &str) -> Result<Self, TlsError> {
+    pub(crate) fn trusting(mut self, pem: &str) -> Result<Self, TlsError> {
         let trusted = certificates_in(pem.as_bytes(), Path::new("the file of `sslrootcert`"))?;
         let verifier = Arc::make_mut(&mut self.verifier);
         (verifier.trusted, verifier.checks_usage) = (Some(trusted), true);
@@ -127,7 +127,7 @@ impl Tls {
 
     /// Trusts an intermediate authority only if its root is among the authorities, too, as libpq does.
     #[must_use]
-    pub fn needing_roots(mut self) -> Self {
+    pub(crate) fn needing_roots(mut self) -> Self {
         let trusted = &mut Arc::make_mut(&mut self.verifier).trusted;
         *trusted = trusted.as_deref().map(verifier::with_their_roots);
         Self { shared: Arc::default(), ..self }
@@ -135,18 +135,18 @@ impl Tls {
 
     /// Looks for a host only among the alternative names of a certificate.
     #[must_use]
-    pub fn ignoring_common_name(mut self) -> Self {
+    pub(crate) fn ignoring_common_name(mut self) -> Self {
         Arc::make_mut(&mut self.verifier).reads_common_name = false;
         Self { shared: Arc::default(), ..self }
     }
 
     /// Returns whether the client has a certificate of its own.
-    pub fn has_certificate(&self) -> bool {
+    pub(crate) fn has_certificate(&self) -> bool {
         self.own.is_some()
     }
 
     /// Returns the settings for a library that makes its own connections.
-    pub fn config(&self) -> ClientConfig {
+    pub(crate) fn config(&self) -> ClientConfig {
         (*self.shared()).clone()
     }
 
@@ -155,7 +155,7 @@ impl Tls {
     }
 
     /// Returns the settings for the handshake that a connection string asks for.
-    pub fn for_postgres(&self, ssl: &Ssl) -> ClientConfig {
+    pub(crate) fn for_postgres(&self, ssl: &Ssl) -> ClientConfig {
         let mut config = match (ssl.oldest, ssl.newest) {
             (Some(TlsVersion::V1_3), _) => self.with_versions(&[&TLS13]),
             (_, Some(TlsVersion::V1_2)) => self.with_versions(&[&TLS12]),
@@ -180,13 +180,13 @@ impl Tls {
     }
 
     /// Begins TLS with a host that has a name or an address.
-    pub async fn connect_to(&self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+    pub(crate) async fn connect_to(&self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         let name = ServerName::try_from(host.to_owned());
         let name = name.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
         TlsConnector::from(self.shared()).connect(name, stream).await
     }
 
-    pub async fn connect(&self, to: IpAddr, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+    pub(crate) async fn connect(&self, to: IpAddr, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         TlsConnector::from(self.shared()).connect(ServerName::from(to), stream).await
     }
 }

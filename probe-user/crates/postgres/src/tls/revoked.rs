@@ -13,7 +13,7 @@ use x509_cert::{
 
 /// The lists against which a client checks a server. `None` turns the check off.
 #[derive(Clone, Debug, Default)]
-pub struct Revoked(Option<Vec<List>>);
+pub(crate) struct Revoked(Option<Vec<List>>);
 
 /// The certificates that one authority has revoked.
 #[derive(Clone, Debug)]
@@ -25,16 +25,9 @@ struct List {
 }
 
 impl Revoked {
-    /// Adds the lists of a file in PEM. As libpq does, it passes over a file that is missing or has none.
-    pub fn add(&mut self, file: &Path) {
-        if let Self(Some(lists)) = Self::in_pem(Self::pem_of_files(Some(file), None, None).as_deref()) {
-            self.0.get_or_insert_default().extend(lists);
-        }
-    }
-
     /// Returns the lists in the files of `sslcrl`, `sslcrldir` and `sslrootcert`, or `None` if the check is off. libpq checks nothing if
     /// the first is named, and has no list.
-    pub fn pem_of_files(
+    pub(crate) fn pem_of_files(
         file: Option<&Path>,
         folder: Option<&Path>,
         authorities: Option<&Path>,
@@ -53,7 +46,7 @@ impl Revoked {
     }
 
     /// Reads the result of [`Self::pem_of_files`], also on another host.
-    pub fn in_pem(lists: Option<&str>) -> Self {
+    pub(crate) fn in_pem(lists: Option<&str>) -> Self {
         let Some(lists) = lists else { return Self(None) };
         let sections = pem::parse_many(lists).unwrap_or_default();
         Self(Some(sections.iter().filter_map(|section| List::read(section.contents())).collect()))

@@ -72,7 +72,8 @@ pub use server::{Configured, LEFT_OUT, LogsLeftOut, ServerLine};
 pub use shutdown::{ShutdownWait, Stopping};
 pub use state::State;
 pub use step::{Acted, Answered, LeftBehind, StepMark};
-pub use system::{CommandResult, NOT_READ_BACK, NodeRole, Writable, WritesTo, roles_said_by};
+pub(crate) use system::NOT_READ_BACK;
+pub use system::{CommandResult, NodeRole, Writable, WritesTo, roles_said_by};
 pub use {
     client::{ClientTrouble, LastWrite, NameLookUp, NodeBehind},
     environment::MadeFrom,

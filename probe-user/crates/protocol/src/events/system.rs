@@ -9,7 +9,7 @@ use super::{LaneState, Payload, State};
 use netsplit_spec::policy::Roles;
 
 /// The first words for rows that were not read back. In older records, a trouble begins with them.
-pub const NOT_READ_BACK: &str = "whether acknowledged rows were lost is unknown: ";
+pub(crate) const NOT_READ_BACK: &str = "whether acknowledged rows were lost is unknown: ";
 
 /// What a node says of its own role.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]

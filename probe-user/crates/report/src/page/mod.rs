@@ -14,5 +14,6 @@ mod shell;
 mod tests;
 
 pub(crate) use chart::{Chart, Panel, Pin, chart, shortened, small_chart};
-pub use plot::round_step;
-pub use shell::{Section, code, page, table};
+pub(crate) use plot::round_step;
+pub(crate) use shell::code;
+pub use shell::{Section, page, table};

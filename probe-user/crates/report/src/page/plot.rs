@@ -78,7 +78,7 @@ fn writes(bins: &[Bin], axis: Axis, base: f64) -> Html {
 }
 
 /// Rounds a step up to 1, 2 or 5 times a power of ten.
-pub fn round_step(least: f64) -> f64 {
+pub(crate) fn round_step(least: f64) -> f64 {
     let power = 10_f64.powf(least.log10().floor());
     [1.0, 2.0, 5.0, 10.0]
         .map(|factor| factor * power)

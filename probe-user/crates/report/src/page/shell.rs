@@ -104,7 +104,7 @@ pub fn table(label: &str, columns: &[&str], rows: &Html) -> Html {
 }
 
 /// Converts `code`, and leaves all other text unchanged. It is for texts that can quote a server.
-pub fn code(text: &str) -> Html {
+pub(crate) fn code(text: &str) -> Html {
     let parts = [false, true].into_iter().cycle().zip(text.split('`'));
     html! { @for (is_code, part) in parts { @if is_code { code { (part) } } @else { (part) } } }
 }

@@ -171,7 +171,7 @@ impl ClusterState {
         &self.cluster
     }
 
-    pub fn view(&self) -> &View {
+    pub(crate) fn view(&self) -> &View {
         self.follower.view()
     }
 

@@ -34,7 +34,8 @@ use netsplit_run::{
 };
 
 pub use exposition::exposition;
-pub use table::{run_tone, tone};
+pub use table::run_tone;
+pub(crate) use table::tone;
 pub use terminal::closing;
 pub use terminal::terminal;
 

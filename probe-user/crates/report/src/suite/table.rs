@@ -17,7 +17,7 @@ const COLUMNS: [&str; 7] = ["ID", "Test", "What happened", "RTO", "RPO", "Split 
 const ABOUT_QUOTATIONS: &str = "Words in quotation marks are those of the procedure. netsplit did not run its commands: it made each fault \
     in its own way, which the report of the run shows.";
 
-pub fn tone(verdict: SuiteVerdict) -> Tone {
+pub(crate) fn tone(verdict: SuiteVerdict) -> Tone {
     match verdict {
         SuiteVerdict::Pass => Tone::Good,
         SuiteVerdict::NotAcceptable | SuiteVerdict::Fail | SuiteVerdict::Error => Tone::Bad,

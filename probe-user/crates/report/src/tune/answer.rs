@@ -44,7 +44,7 @@ pub struct Answer {
     pub measured: Vec<Row>,
 }
 
-pub const LACKED: &str = "The real cluster can differ, because the lab copy lacked:";
+pub(crate) const LACKED: &str = "The real cluster can differ, because the lab copy lacked:";
 
 const UNFINISHED: &str = "The tuning is not finished, so netsplit recommends nothing yet. The same command with this `--out` resumes it.";
 
@@ -171,7 +171,7 @@ impl Answer {
         self
     }
 
-    pub fn how_to_confirm(&self) -> &'static str {
+    pub(crate) fn how_to_confirm(&self) -> &'static str {
         if self.question.leaders_together { CONFIRM_TOGETHER } else { CONFIRM }
     }
 
@@ -193,7 +193,7 @@ impl Answer {
     }
 
     /// Returns each change to make: where, and its line.
-    pub fn instructions(&self) -> Vec<(String, &str)> {
+    pub(crate) fn instructions(&self) -> Vec<(String, &str)> {
         let section = self
             .question
             .section

@@ -16,10 +16,10 @@ pub struct Row {
     pub runs: Vec<Outcome>,
 }
 
-pub const COLUMNS: [&str; 7] =
+pub(crate) const COLUMNS: [&str; 7] =
     ["settings", "dead", "isolated", "model's worst", "interruptions survived", "lost writes", "goals met"];
 
-pub const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client on the old primary itself.";
+pub(crate) const LEGEND: &str = "Outages and lost writes are those of the worst run. Lost writes include a client on the old primary itself.";
 
 /// Names settings by what they change.
 pub fn name_of(changes: &[String]) -> String {
@@ -32,7 +32,7 @@ impl Row {
     }
 
     /// Returns the run with the longest outage among these faults.
-    pub fn worst(&self, faults: &[Fault]) -> Option<&Outcome> {
+    pub(crate) fn worst(&self, faults: &[Fault]) -> Option<&Outcome> {
         let known = self
             .runs
             .iter()
@@ -41,15 +41,15 @@ impl Row {
         known.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, run)| run)
     }
 
-    pub fn worst_failover(&self) -> Option<&Outcome> {
+    pub(crate) fn worst_failover(&self) -> Option<&Outcome> {
         self.worst(&[Fault::Dead, Fault::Isolated])
     }
 
-    pub fn most(&self, figure: fn(&Outcome) -> Option<f64>) -> Option<f64> {
+    pub(crate) fn most(&self, figure: fn(&Outcome) -> Option<f64>) -> Option<f64> {
         self.runs.iter().filter_map(figure).reduce(f64::max)
     }
 
-    pub fn has_lost_writes(&self) -> bool {
+    pub(crate) fn has_lost_writes(&self) -> bool {
         self.most(|run| run.lost_writes).is_some_and(|it| it > 0.0)
     }
 
@@ -82,7 +82,7 @@ impl Row {
     }
 }
 
-pub fn outage(run: Option<&Outcome>) -> String {
+pub(crate) fn outage(run: Option<&Outcome>) -> String {
     outage_in_words(run.and_then(|run| run.outage_s), run.is_some_and(|run| run.at_least))
 }
 

@@ -20,7 +20,8 @@ pub(crate) use opening::{is_noticed, opening};
 pub(crate) use short_cut::{is_ended_too_early, survivals};
 pub(crate) use signs::{edge_tone, expectation_sign, tone_of_pass, verdict_in_title, verdict_word, word_of};
 pub(crate) use validity::{grave_harms, harm_without_results, has_results, has_results_in_a_suite, is_grave};
-pub use warning::{WarnedRuns, warnings_beside, warnings_in_words};
+pub(crate) use warning::WarnedRuns;
+pub use warning::{warnings_beside, warnings_in_words};
 pub(crate) use words::{
     ABOUT_INCONCLUSIVE_RUNS, NO_LIMIT, left_behind, sentence, sentences_after_the_opening, unmet,
 };

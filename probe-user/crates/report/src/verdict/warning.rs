@@ -30,7 +30,7 @@ pub fn warnings_beside<'w>(
 
 /// Sums up the warnings of many runs, each of which comes with its directory.
 #[derive(Debug)]
-pub struct WarnedRuns<'r> {
+pub(crate) struct WarnedRuns<'r> {
     directory: String,
     first: &'r Warning,
     warned: usize,
@@ -39,7 +39,7 @@ pub struct WarnedRuns<'r> {
 
 impl<'r> WarnedRuns<'r> {
     /// Returns `None` if no run has a warning.
-    pub fn among(runs: impl IntoIterator<Item = (String, &'r Figures)>) -> Option<Self> {
+    pub(crate) fn among(runs: impl IntoIterator<Item = (String, &'r Figures)>) -> Option<Self> {
         let mut runs: Vec<_> = runs.into_iter().collect();
         let all = runs.len();
         runs.retain(|(_, figures)| !figures.warnings.is_empty());
@@ -48,7 +48,7 @@ impl<'r> WarnedRuns<'r> {
     }
 
     /// Returns the line for runs whose scenarios netsplit has made, so that the user has no file to correct.
-    pub fn in_words(&self) -> String {
+    pub(crate) fn in_words(&self) -> String {
         let Self { directory, first, warned, all } = self;
         format!("WARNING  in {warned} of {all} runs, such as {directory}: {}", fact(first))
     }

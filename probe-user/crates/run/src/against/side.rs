@@ -98,7 +98,8 @@ impl Side {
     }
 
     /// Takes a run that is judged already.
-    pub fn of_result(result: RunResult, events: &[Event]) -> Self {
+    #[cfg(test)]
+    pub(crate) fn of_result(result: RunResult, events: &[Event]) -> Self {
         Self::of_run(Run::new(result, events, String::new()))
     }
 

@@ -16,7 +16,7 @@ use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_history::Figures;
 use netsplit_protocol::events::Environment;
 
-pub const SCHEMA: u32 = 1;
+pub(crate) const SCHEMA: u32 = 1;
 
 /// The result of a comparison: its runs, and the differences between the combinations.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ use statrs::{
 };
 
 /// A difference is larger than the noise if chance alone produces one of at least this size with a probability below this value.
-pub const SIGNIFICANCE: f64 = 0.05;
+pub(crate) const SIGNIFICANCE: f64 = 0.05;
 
 /// The replacement for infinity, the value of an event that did not happen: it ranks last, and arithmetic with it gives no NaN.
 const NEVER: f64 = 1e300;

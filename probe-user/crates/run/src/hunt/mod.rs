@@ -26,6 +26,6 @@ pub use refusal::{Refusal, check};
 pub use result::{CutSummary, Find, HuntResult, SimilarFind};
 pub use runner::{HuntListener, HuntNotice, run};
 pub(crate) use scenario::sentence;
-pub use search::{HarmTrials, REPEATS, Search, finds};
+pub use search::{HarmTrials, Search, finds};
 pub(crate) use system::longest_outage;
-pub use system::{ActionKind, Ports, RecipeAction, Space, tolerable};
+pub use system::{ActionKind, Ports, RecipeAction, Space};

@@ -206,7 +206,7 @@ impl Disruption {
 }
 
 impl Recipe {
-    pub const MOST: usize = 3;
+    pub(crate) const MOST: usize = 3;
 
     pub(crate) fn of(steps: &[(Disruption, Wait)]) -> Self {
         Self(steps.iter().map(|&(disruption, wait)| RecipeStep { disruption, wait }).collect())

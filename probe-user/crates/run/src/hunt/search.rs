@@ -12,7 +12,7 @@ use super::{
 };
 
 /// How often the smallest recipe of a find runs, to rule out an accident.
-pub const REPEATS: usize = 3;
+pub(crate) const REPEATS: usize = 3;
 
 /// How many random recipes are drawn at a time. The hunt tries the one that is most unlike all recipes tried before.
 const DRAWS: usize = 24;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use super::patroni::{ActionKind, RecipeAction, Space, tolerable};
+pub use super::patroni::{ActionKind, RecipeAction, Space};
 
 use super::{
     Disruption, Recipe, RecipeCut,

@@ -283,7 +283,7 @@ impl Flow {
 
 impl Shape {
     /// The tier `failovers` compares each cut with this one.
-    pub const NO_CUT: Self = Self::Links(Vec::new());
+    pub(crate) const NO_CUT: Self = Self::Links(Vec::new());
 
     /// Returns how late a map tries it, from 0. The links between two kinds of machines come first, and reject and reset last.
     pub(super) fn rank(&self, layout: &Layout) -> usize {

@@ -89,7 +89,7 @@ impl MachineRole {
 
 impl Machine {
     /// Returns whether both are interchangeable.
-    pub fn is_like(&self, other: &Self) -> bool {
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
         (self.role, &self.site, &self.tags, self.is_entered)
             == (other.role, &other.site, &other.tags, other.is_entered)
     }

@@ -64,7 +64,7 @@ pub struct Cutting {
 
 impl Cutting {
     /// Returns the addresses that no fault may cut off in a cluster.
-    pub fn protected(&self, cluster: &Inventory) -> Vec<Protected> {
+    pub(crate) fn protected(&self, cluster: &Inventory) -> Vec<Protected> {
         if self.cut_protected {
             return Vec::new();
         }

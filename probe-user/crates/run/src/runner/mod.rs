@@ -187,7 +187,7 @@ pub fn run_in_memory(prepared: &PreparedScenario, cluster: &Cluster<'_>) -> Vec<
 }
 
 /// Does the same, and reports the progress.
-pub fn run_in_memory_for(
+pub(crate) fn run_in_memory_for(
     prepared: &PreparedScenario,
     cluster: &Cluster<'_>,
     progress: &mut dyn RunListener,

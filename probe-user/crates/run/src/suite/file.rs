@@ -45,7 +45,7 @@ pub struct SectionFile {
 }
 
 /// Lists the scenario files in a folder, without `.toml`, in natural order (`row-2` before `row-10`).
-pub fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
+pub(crate) fn scenario_names(folder: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();

@@ -15,13 +15,13 @@ mod runner;
 mod tests;
 mod time;
 
-pub use file::{SUITE_FILE, SectionFile, SuiteFile, scenario_names};
+pub(crate) use file::scenario_names;
+pub use file::{SUITE_FILE, SectionFile, SuiteFile};
 pub use journal::{
     JOURNAL, LeftOut, Outline, ScenarioOutline, SectionOutline, SuiteJournalEntry, read_journal,
 };
 pub use load::{Section, Suite, SuiteError, UnknownScenario};
-pub use result::{
-    Healing, LabRecord, RunRecord, SUITE_SCHEMA, ScenarioRecord, SuiteResult, SuiteVerdict, Totals, judge,
-};
+pub(crate) use result::SUITE_SCHEMA;
+pub use result::{Healing, LabRecord, RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict, Totals, judge};
 pub use runner::{SuiteOptions, run};
 pub use time::TimeSplit;

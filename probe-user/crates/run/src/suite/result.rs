@@ -16,7 +16,7 @@ use netsplit_history::{Figures, Metrics};
 use netsplit_protocol::events::Environment;
 use netsplit_scenario::{Judgement, Row};
 
-pub const SUITE_SCHEMA: u32 = 1;
+pub(crate) const SUITE_SCHEMA: u32 = 1;
 
 /// The result of a suite: its verdict, its scenarios and their runs.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]

@@ -29,7 +29,7 @@ impl TimeSplit {
     }
 
     /// Makes the sum for several labs.
-    pub fn side_by_side(wall_s: f64, waiting_s: f64, labs_s: f64, own_s: f64) -> Self {
+    pub(crate) fn side_by_side(wall_s: f64, waiting_s: f64, labs_s: f64, own_s: f64) -> Self {
         let own_percent = (percent(own_s, waiting_s + labs_s + own_s) * 10.0).round() / 10.0;
         let [wall_s, waiting_s, labs_s, own_s] = [wall_s, waiting_s, labs_s, own_s].map(milliseconds);
         Self { wall_s, waiting_s, labs_s, own_s, own_percent }

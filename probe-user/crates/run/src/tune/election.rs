@@ -41,7 +41,7 @@ impl Election {
     }
 
     /// Returns the longest interruption that the primary survives, if Patroni tries to reach etcd for so long.
-    pub fn survived_s(self, retried_s: f64) -> f64 {
+    pub(crate) fn survived_s(self, retried_s: f64) -> f64 {
         if self.failsafe_mode || retried_s >= TIMEOUTS_TO_ELECT * self.timeout_s() {
             return retried_s;
         }

@@ -11,7 +11,7 @@ const PROMOTION_S: f64 = 2.0;
 const SILENT_HOST_S: f64 = 2.0;
 
 /// The standbys first ask the old primary, and wait this long for it.
-pub const OLD_PRIMARY_S: f64 = 2.0;
+pub(crate) const OLD_PRIMARY_S: f64 = 2.0;
 
 /// The part of `retry_timeout` for which Patroni surely keeps trying to reach etcd.
 const RETRIED: f64 = 0.6;
@@ -57,23 +57,23 @@ impl Bounds {
 
     /// Adds that these settings missed the outage by so many seconds.
     #[must_use]
-    pub fn faster_than(self, settings: &Candidate, by_s: f64) -> Self {
+    pub(crate) fn faster_than(self, settings: &Candidate, by_s: f64) -> Self {
         Self { likely_s: self.likely_s.min(settings.likely_s() - by_s), ..self }
     }
 
     /// Adds that these settings did not survive the interruption.
     #[must_use]
-    pub fn calmer_than(self, settings: &Candidate) -> Self {
+    pub(crate) fn calmer_than(self, settings: &Candidate) -> Self {
         Self { retry_timeout: self.retry_timeout.max(settings.timings.retry_timeout + 2), ..self }
     }
 
     /// Adds that the old primary was demoted too late with these settings.
     #[must_use]
-    pub fn safer_than(self, settings: &Candidate) -> Self {
+    pub(crate) fn safer_than(self, settings: &Candidate) -> Self {
         Self { spare: self.spare.max(settings.spare() + 3), ..self }
     }
 
-    pub fn allow(self, settings: &Candidate) -> bool {
+    pub(crate) fn allow(self, settings: &Candidate) -> bool {
         settings.likely_s() <= self.likely_s
             && settings.timings.retry_timeout >= self.retry_timeout
             && settings.spare() >= self.spare

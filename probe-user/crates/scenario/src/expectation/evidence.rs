@@ -260,7 +260,7 @@ pub(super) fn member_sources(ordered: &[&Event]) -> Vec<Watched> {
 
 /// Returns whether no outage was seen of clients that may notice none. If they find the leader themselves, an outage begins at once, and a
 /// quick failover is too short to be one. A pooler lets them write to a primary whose port is cut.
-pub fn uninterrupted(events: &[&Event], metrics: &Metrics) -> bool {
+pub(crate) fn uninterrupted(events: &[&Event], metrics: &Metrics) -> bool {
     let setup = setup(events);
     (setup.haproxy == Some(false) || setup.pooled)
         && metrics.writes_acknowledged.is_some()

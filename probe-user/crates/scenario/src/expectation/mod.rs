@@ -24,7 +24,8 @@ mod writes;
 
 use clients::Selection;
 use evidence::FirstTime;
-pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement, uninterrupted};
+pub(crate) use evidence::uninterrupted;
+pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement};
 use fencing::ExpectedFencing;
 pub use freshness::Amount;
 pub use origin::TimeOrigin;

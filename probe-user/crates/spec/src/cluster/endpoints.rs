@@ -54,7 +54,7 @@ impl Client {
 pub(crate) const NOT_KEPT: &str = "(not kept, because it contains a password)";
 
 /// Returns a connection string, or only a remark if it contains a password.
-pub fn without_password(connect: &str) -> String {
+pub(crate) fn without_password(connect: &str) -> String {
     let login = connect.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')).map(|(login, _)| login);
     let contains = connect.contains("password") || login.is_some_and(|login| login.contains(':'));
     if contains { NOT_KEPT.to_owned() } else { connect.to_owned() }

@@ -18,9 +18,8 @@ mod target;
 
 pub use addresses::{PodAddresses, replace_addresses};
 pub(crate) use endpoints::NOT_KEPT;
-pub use endpoints::{
-    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres, without_password,
-};
+pub(crate) use endpoints::without_password;
+pub use endpoints::{Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Login, Observer, Postgres};
 pub use haproxy::{BackendServer, HaproxyBackend, ServerTrait};
 pub use haproxy::{HaproxyChecks, HaproxyConfig, HaproxyRoute, HaproxySection, HaproxyServer};
 pub use hosts::{Host, HostRuns};

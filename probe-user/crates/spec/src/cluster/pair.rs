@@ -58,7 +58,7 @@ pub enum SiteChange {
 }
 
 impl Site {
-    pub fn is_a_cluster(&self) -> bool {
+    pub(crate) fn is_a_cluster(&self) -> bool {
         !self.scope.is_empty()
     }
 

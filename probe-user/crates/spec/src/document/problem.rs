@@ -138,7 +138,7 @@ impl Problems {
     }
 
     /// Does the same for the words of a rule or of a packet, which are no TOML, and have no secret.
-    pub fn conclude_words<T>(
+    pub(crate) fn conclude_words<T>(
         self,
         name: &str,
         text: &str,
@@ -206,7 +206,7 @@ fn count(problems: usize) -> String {
 impl Problems {
     /// Reports a problem of a value whose place in the text is not known. Points at the last place with the value: of two equal values, the
     /// second is the mistake.
-    pub fn report_near(&self, text: &str, value: &str, message: String, help: &str) {
+    pub(crate) fn report_near(&self, text: &str, value: &str, message: String, help: &str) {
         // A leading line break only says that the value begins a line.
         let skipped = value.len() - value.trim_start_matches('\n').len();
         let place = |value: &str| text.rfind(value).map(|at| (at + skipped, value.len() - skipped).into());

@@ -33,7 +33,7 @@ pub fn read<T>(
 
 /// Reads a TOML text into a type with serde, also for files that machines write. Reports all syntax errors, but only the first of
 /// the other problems. `check` reports what the type alone cannot refuse.
-pub fn deserialize<T: DeserializeOwned>(
+pub(crate) fn deserialize<T: DeserializeOwned>(
     name: &str,
     text: &str,
     check: impl FnOnce(&T, &Problems),
@@ -49,7 +49,7 @@ pub fn deserialize<T: DeserializeOwned>(
 }
 
 /// Does the same for a file of two types. The second one has the value of the key `key`, and the first one all other keys.
-pub fn deserialize_with<T: DeserializeOwned, Part: DeserializeOwned + Default>(
+pub(crate) fn deserialize_with<T: DeserializeOwned, Part: DeserializeOwned + Default>(
     name: &str,
     text: &str,
     key: &'static str,

@@ -40,7 +40,7 @@ pub fn time_span(text: &str) -> Result<Duration, NoSpan> {
 }
 
 /// Reads a time span that is only compared with others, and so may have any length.
-pub fn any_time_span(text: &str) -> Result<Duration, NoSpan> {
+pub(crate) fn any_time_span(text: &str) -> Result<Duration, NoSpan> {
     let mut text = text.split_whitespace().collect::<Vec<_>>().join(" ").to_ascii_lowercase();
     if text.starts_with('.') && text[1..].starts_with(|next: char| next.is_ascii_digit()) {
         text.insert(0, '0');

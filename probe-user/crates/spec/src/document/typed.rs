@@ -206,7 +206,7 @@ impl<'de> MapAccess<'de> for Fields<'_> {
 const SCALAR: &str = "Scalar";
 
 /// A text, or the digits of a number. A type that parses it can say what a bare number lacks, such as its unit.
-pub struct Scalar(pub String);
+pub(crate) struct Scalar(pub String);
 
 impl<'de> de::Deserialize<'de> for Scalar {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -9,9 +9,10 @@ mod table;
 mod tests;
 
 use crate::clients::Does;
+pub(crate) use parameters::check_client;
 pub use parameters::{
     AuthMethod, CertificateMode, ChannelBinding, Host, Mistake, Parameters, SessionKind, Ssl, SslMode, Tcp,
-    TlsVersion, check_client,
+    TlsVersion,
 };
 pub use settings::{Settings, is_name};
 

@@ -175,7 +175,7 @@ impl AuthMethod {
 }
 
 /// Checks a client's connection string, as far as that is possible without the files of its host.
-pub fn check_client(text: &str, writes: bool) -> Result<(), Mistake> {
+pub(crate) fn check_client(text: &str, writes: bool) -> Result<(), Mistake> {
     let settings = Settings::parse(text)?;
     // A service adds settings. `PGSERVICE` names one for a string without a host.
     let is_whole = settings.get("service").is_none() && settings.has_host();

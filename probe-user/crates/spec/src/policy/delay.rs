@@ -53,7 +53,7 @@ impl Delay {
     }
 
     /// Reads `delay`, `rate` and `queue` of a rule. Returns the place of the first of them, too.
-    pub fn read_keys(rule: &Table<'_>) -> Result<Option<(Self, Span)>, Reported> {
+    pub(crate) fn read_keys(rule: &Table<'_>) -> Result<Option<(Self, Span)>, Reported> {
         let [delay, rate, queue] = [Self::KEY, "rate", "queue"].map(|key| rule.optional(key));
         match (delay, rate, queue) {
             (None, None, None) => Ok(None),
@@ -138,7 +138,7 @@ impl Delay {
         json!({"description": about, "anyOf": [schema::span(about), table(about, &keys)]})
     }
 
-    pub fn has_jitter(&self) -> bool {
+    pub(crate) fn has_jitter(&self) -> bool {
         self.jitter_ns > 0
     }
 }

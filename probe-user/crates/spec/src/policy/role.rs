@@ -142,7 +142,7 @@ impl Role {
     }
 
     /// Returns these words, and their synonyms.
-    pub fn spellings(namer: Namer) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn spellings(namer: Namer) -> impl Iterator<Item = &'static str> {
         let synonyms = SYNONYMS.iter().map(|(synonym, _)| *synonym);
         Self::words(namer).chain(synonyms.filter(move |synonym| Self::known(synonym, namer).is_some()))
     }

@@ -6,7 +6,7 @@ mod value;
 
 pub use derived::{inline, read, written};
 pub use table::{Key, TableKind, also, has, says, table, table_of_kinds};
+pub(crate) use value::{WORD, between, interface, named, node, party, port};
 pub use value::{
-    WORD, any_case, between, expression, flag, integer, interface, named, node, one_of, one_or_more,
-    only_true, party, port, some_of, some_text, span, text,
+    any_case, expression, flag, integer, one_of, one_or_more, only_true, some_of, some_text, span, text,
 };

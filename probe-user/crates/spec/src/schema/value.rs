@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use serde_json::{Value, json};
 
 /// The regular expression for the name of a server or a port.
-pub const WORD: &str = "^[a-z][a-z0-9_-]{0,23}$";
+pub(crate) const WORD: &str = "^[a-z][a-z0-9_-]{0,23}$";
 
 /// The characters of a name: letters and digits of any alphabet, `-`, `_` and `.`. All characters outside ASCII are allowed,
 /// because patterns know fewer letters than Rust does.
@@ -52,7 +52,7 @@ pub fn integer(description: &str, bounds: &RangeInclusive<i64>) -> Value {
 }
 
 /// A number between two bounds, both excluded.
-pub fn between(description: &str, low: i64, high: i64) -> Value {
+pub(crate) fn between(description: &str, low: i64, high: i64) -> Value {
     json!({"type": "number", "exclusiveMinimum": low, "exclusiveMaximum": high, "description": description})
 }
 
@@ -89,7 +89,7 @@ pub fn one_or_more(description: &str, entry: &Value) -> Value {
 }
 
 /// A port, a range of ports, or a name from `ports` in `[system]`.
-pub fn port() -> Value {
+pub(crate) fn port() -> Value {
     json!({"anyOf": [
         {"type": "integer", "minimum": 1, "maximum": 65535},
         {"type": "string", "pattern": format!("^\\s*([0-9]+\\s*(-\\s*[0-9]+\\s*)?|{})\\s*$", any_case(&["postgres", "patroni", "store"])), "examples": ["5432-5440"]},
@@ -98,7 +98,7 @@ pub fn port() -> Value {
 }
 
 /// A network interface, as the kernel takes its name.
-pub fn interface() -> Value {
+pub(crate) fn interface() -> Value {
     json!({"type": "string", "minLength": 1, "maxLength": 15, "pattern": r"^[^/:\s]+$"})
 }
 
@@ -109,12 +109,12 @@ fn site_or_standby() -> Value {
 }
 
 /// A node or a site: one of these words, or its name in the inventory.
-pub fn node(description: &str, words: &[&str]) -> Value {
+pub(crate) fn node(description: &str, words: &[&str]) -> Value {
     json!({"anyOf": [{"enum": words}, {"type": "string", "pattern": NAME}, site_or_standby()], "description": description})
 }
 
 /// A node, or an address or a prefix.
-pub fn party(words: &[&str]) -> Value {
+pub(crate) fn party(words: &[&str]) -> Value {
     json!({
         "anyOf": [
             {"enum": words},
@@ -127,7 +127,7 @@ pub fn party(words: &[&str]) -> Value {
 }
 
 /// A node: one of these words, or a name that is not in `never`.
-pub fn named(description: &str, words: &[&str], never: &[&str]) -> Value {
+pub(crate) fn named(description: &str, words: &[&str], never: &[&str]) -> Value {
     let mut name = json!({"type": "string", "pattern": "^[^@]"});
     if words.contains(&"@leader") {
         name["pattern"] = json!(format!("^[^@]|^@leader:{}", &WORD[1..]));

@@ -62,7 +62,7 @@ impl Secrets {
         inventory.site_clusters().iter().for_each(|(_, site)| self.add_inventory(site));
     }
 
-    pub fn add_system(&mut self, system: &System) {
+    pub(crate) fn add_system(&mut self, system: &System) {
         system.name.iter().chain(&system.user).for_each(|name| self.add_name(name));
         system
             .server

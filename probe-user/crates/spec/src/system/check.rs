@@ -27,11 +27,6 @@ impl System {
         .map(|(key, command)| (key, command.as_ref()))
     }
 
-    /// Returns whether it has one of these commands.
-    pub fn has_commands(&self) -> bool {
-        self.commands().iter().any(|(_, command)| command.is_some())
-    }
-
     pub(crate) fn check(&self, report: Report<'_>) {
         self.check_commands(report);
         self.check_shape(report);

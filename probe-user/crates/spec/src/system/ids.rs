@@ -14,10 +14,10 @@ pub struct RunNumber(u32);
 
 impl RunNumber {
     /// The largest number of clients in a run.
-    pub const MOST_CLIENTS: usize = 100;
+    pub(crate) const MOST_CLIENTS: usize = 100;
 
     /// The largest number of groups in a run.
-    pub const MOST_GROUPS: usize = 10;
+    pub(crate) const MOST_GROUPS: usize = 10;
 
     pub fn random() -> Self {
         Self(fastrand::u32(100_000..900_000))

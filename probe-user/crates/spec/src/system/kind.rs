@@ -195,11 +195,6 @@ impl SystemKind {
             Self::Nodes => &NODES,
         }
     }
-
-    /// Returns whether netsplit watches the nodes, and writes to them, by SQL.
-    pub fn has_sql(self) -> bool {
-        self.profile().knows(Server::Postgres)
-    }
 }
 
 impl From<DeclaredKind> for SystemKind {

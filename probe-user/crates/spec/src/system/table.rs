@@ -298,7 +298,7 @@ impl System {
 
     /// Returns the system without the values of its variables. Any of them can be a secret.
     #[must_use]
-    pub fn without_secrets(mut self) -> Self {
+    pub(crate) fn without_secrets(mut self) -> Self {
         for value in self.env.values_mut() {
             "(not kept)".clone_into(value);
         }

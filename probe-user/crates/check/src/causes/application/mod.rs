@@ -20,7 +20,7 @@ use netsplit_spec::clients::APP;
 const MOST_OUTAGES: usize = 2;
 
 /// Returns the causes of the applications that were down for clearly longer than the cluster. `stops` are the outages of all its groups.
-pub fn of_applications(run: &Run<'_>, stops: &[Outage]) -> Vec<Cause> {
+pub(crate) fn of_applications(run: &Run<'_>, stops: &[Outage]) -> Vec<Cause> {
     let of_cluster = with_gaps_of_app(run, stops);
     let mut causes = Vec::new();
     for application in &run.history.applications {

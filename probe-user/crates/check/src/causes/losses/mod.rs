@@ -36,7 +36,7 @@ pub struct Loss {
 }
 
 /// A [`Loss`] with its evidence.
-pub struct Lost<'r> {
+pub(crate) struct Lost<'r> {
     pub node: Option<String>,
     /// The writes with their clients, by their ends. There is at least one.
     writes: Vec<(&'r str, &'r Write)>,

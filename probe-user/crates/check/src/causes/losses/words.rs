@@ -9,7 +9,7 @@ use netsplit_history::Write;
 
 impl<'r> Lost<'r> {
     /// Says how many writes were lost.
-    pub fn what(&self) -> String {
+    pub(crate) fn what(&self) -> String {
         let by = self.node.as_ref().map(|node| format!(" that {node} had acknowledged"));
         let (count, by) = (self.writes.len(), by.unwrap_or_default());
         if count == 1 { format!("1 write{by} was lost.") } else { format!("{count} writes{by} were lost.") }
@@ -40,7 +40,7 @@ impl<'r> Lost<'r> {
         }
     }
 
-    pub fn witnesses(&self, run: &Run<'r>) -> Vec<Witness> {
+    pub(crate) fn witnesses(&self, run: &Run<'r>) -> Vec<Witness> {
         let mut witnesses = vec![acknowledgement(run, self.first(), "first")];
         if self.writes.len() > 1 {
             witnesses.push(acknowledgement(run, self.last(), "last"));

@@ -64,11 +64,11 @@ impl Run<'_> {
     }
 
     /// Says why a node under Patroni cannot do its part, such as `pg2 was off`.
-    pub fn why_away(&self, node: &str, at: BootInstant) -> Option<String> {
+    pub(crate) fn why_away(&self, node: &str, at: BootInstant) -> Option<String> {
         self.member_away(node, at).map(Away::to_string)
     }
 
-    pub fn is_patroni_away(&self, node: &str, at: BootInstant) -> bool {
+    pub(crate) fn is_patroni_away(&self, node: &str, at: BootInstant) -> bool {
         self.away(node, &[Server::Patroni], at).is_some()
     }
 

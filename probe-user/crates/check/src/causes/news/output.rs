@@ -99,7 +99,7 @@ pub(crate) fn new_output(
 
 /// Returns the errors that are new since the fault, and came again and again while the cluster took writes: until the clean-up, or the end.
 /// The death of a thread lasts, too.
-pub fn lasting_errors(run: &Run<'_>, application: &ApplicationHistory) -> Vec<String> {
+pub(crate) fn lasting_errors(run: &Run<'_>, application: &ApplicationHistory) -> Vec<String> {
     let mut all = new_lines(run, application.name(), application.seen_until);
     all.retain(|lines| {
         let mut ends = run.history.clean_up.into_iter().chain([application.seen_until]);

@@ -106,7 +106,7 @@ impl PhaseState {
     }
 
     /// Returns whether the cluster was ready, and only the client was not.
-    pub fn is_of_the_client(self) -> bool {
+    pub(crate) fn is_of_the_client(self) -> bool {
         matches!(self, Self::OldConnection | Self::ClientSearches)
     }
 }

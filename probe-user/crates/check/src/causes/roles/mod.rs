@@ -10,7 +10,7 @@ use netsplit_base::clock::BootInstant;
 use netsplit_history::Transition;
 
 /// The account of a system of which netsplit knows only roles and clients.
-pub const BY_ROLES: &dyn Explained = &ByRoles;
+pub(crate) const BY_ROLES: &dyn Explained = &ByRoles;
 
 struct ByRoles;
 

@@ -103,7 +103,7 @@ fn mount_here() -> io::Result<File> {
 
 /// Mounts a bpffs for the calling thread alone, which must have its own mount namespace. No other process sees the pins
 /// there, and they disappear with the thread.
-pub fn mount_private_bpffs() -> Result<(), DatapathError> {
+pub(crate) fn mount_private_bpffs() -> Result<(), DatapathError> {
     let own = mount_here().map_err(DatapathError::Bpffs)?;
     // netsplit uses the bpffs that has its folder.
     Folder::make_on(own).map(drop)

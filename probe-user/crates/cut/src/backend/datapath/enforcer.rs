@@ -34,11 +34,11 @@ use netsplit_spec::{
 
 /// The XDP and TC backend.
 #[derive(Clone, Copy, Debug)]
-pub struct Ebpf;
+pub(crate) struct Ebpf;
 
 impl Ebpf {
     /// Returns why this process cannot load any eBPF program, or `None` if it can. Changes nothing.
-    pub fn missing(self) -> Option<String> {
+    pub(crate) fn missing() -> Option<String> {
         let lacks = missing_for_ebpf();
         if !lacks.is_empty() {
             let fix = if is_in_pod() { format!(" ({POD_PRIVILEGE_FIX})") } else { String::new() };
@@ -183,7 +183,7 @@ impl Enforcer for Ebpf {
 
     fn clear(&self, scope: RevertScope) -> Result<Cleared, CutError> {
         // Where only nft can cut, its cuts must end without an error.
-        if let Some(why) = self.missing()
+        if let Some(why) = Self::missing()
             && !may_have_datapaths()
         {
             if !is_out_of_reach() {

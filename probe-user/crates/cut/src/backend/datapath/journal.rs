@@ -166,12 +166,12 @@ impl RuleRecord {
 
 impl CutList {
     /// Removes the cuts whose deadline has passed: the kernel no longer enforces them.
-    pub fn forget_expired(&mut self, now: BootInstant) {
+    pub(crate) fn forget_expired(&mut self, now: BootInstant) {
         self.cuts.retain(|cut| cut.deadline > now);
     }
 
     /// Returns the counters that no rule uses, the lowest first.
-    pub fn free_counters(&self) -> impl Iterator<Item = u32> + use<> {
+    pub(crate) fn free_counters(&self) -> impl Iterator<Item = u32> + use<> {
         let used: Vec<u32> =
             self.cuts.iter().flat_map(|cut| cut.rules.iter().map(|rule| rule.counter)).collect();
         (0..MAX_COUNTERS).filter(move |counter| !used.contains(counter))

@@ -37,15 +37,16 @@ use netsplit_base::{clock::BootInstant, errors::in_a_line};
 use netsplit_host::{within, within_file};
 use netsplit_spec::cluster::Target;
 
-pub use bpffs::mount_private_bpffs;
-pub use enforcer::Ebpf;
+pub(crate) use bpffs::mount_private_bpffs;
+pub(crate) use enforcer::Ebpf;
 pub use error::DatapathError;
-pub use hold::{Device, HoldError, is_device, serve};
+pub(crate) use hold::is_device;
+pub use hold::{Device, HoldError, serve};
 pub use journal::{AttachMode, Attached, Clsact, CutList, CutRecord, Installation, RuleRecord};
 pub use object::{DatapathLog, OBJECT, program_names};
 use pins::Lock;
 pub use pins::Pins;
-pub use sweep::sweep;
+pub(crate) use sweep::sweep;
 pub use test_run::{Loaded, TestRunOutput};
 
 #[derive(Clone, Debug)]
@@ -82,7 +83,7 @@ impl Datapath {
     }
 
     /// Returns whether all its parts exist.
-    pub fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         self.pins.is_complete()
     }
 
@@ -118,7 +119,7 @@ impl Datapath {
     }
 
     /// Returns the id of our XDP program, to distinguish it from others, or `None` if no cut has needed it yet.
-    pub fn xdp_program_id(&self) -> Result<Option<u32>, DatapathError> {
+    pub(crate) fn xdp_program_id(&self) -> Result<Option<u32>, DatapathError> {
         object::program_id(&self.pins, object::XDP)
     }
 

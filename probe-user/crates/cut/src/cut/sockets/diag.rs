@@ -21,7 +21,7 @@ use crate::backend::InterfaceError;
 
 /// Why sockets could not be closed.
 #[derive(Debug, thiserror::Error)]
-pub enum SocketError {
+pub(crate) enum SocketError {
     #[error(
         "this kernel cannot close the sockets of other processes: it needs CONFIG_INET_DIAG, \
          CONFIG_INET_TCP_DIAG and CONFIG_INET_DIAG_DESTROY"

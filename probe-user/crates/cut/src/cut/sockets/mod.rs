@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, net::SocketAddr};
 
 use crate::backend::CutError;
 use connection::{Closers, Connection};
-pub use diag::SocketError;
+pub(crate) use diag::SocketError;
 use diag::{Diag, TcpSocket};
 use netsplit_host::within;
 use netsplit_spec::policy::{NodePlan, PlannedRule};

@@ -19,8 +19,9 @@ pub(crate) use fenced::FencingObserver;
 pub(crate) use group::Group;
 pub use read::read_ids;
 pub(crate) use repeat::Repeated;
+pub use role::node_role;
+pub(crate) use role::node_roles;
 pub(crate) use role::{RoleObserver, SharedRoles};
-pub use role::{node_role, node_roles};
 pub use system::Commands;
 
 use std::{

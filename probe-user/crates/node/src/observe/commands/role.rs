@@ -126,7 +126,7 @@ impl RoleObserver {
 }
 
 /// Asks all nodes that this process can enter, once and at the same time.
-pub fn node_roles(cluster: &Inventory) -> BTreeMap<String, NodeRole> {
+pub(crate) fn node_roles(cluster: &Inventory) -> BTreeMap<String, NodeRole> {
     let Some(system) = &cluster.system else { return BTreeMap::new() };
     let here = cluster.nodes.iter().filter(|node| is_here(&node.transport));
     let ask = |node: &Node| Some((node.name.clone(), node_role(cluster, node, system.patience())?));

@@ -67,7 +67,7 @@ impl Hunted for Patroni {
 
 /// Returns the limits of a hunt: those of the inventory. If it has none for an outage, an outage may last as long as a failover that
 /// begins when the leader key expires.
-pub fn tolerable(owner: &Accept, timings: Timings) -> Accept {
+pub(crate) fn tolerable(owner: &Accept, timings: Timings) -> Accept {
     let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 8);
     let mut limits = owner.clone();
     limits.outage.get_or_insert(TimeLimit::AtMost(failover));

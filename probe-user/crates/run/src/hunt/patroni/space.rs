@@ -81,13 +81,6 @@ impl Search {
     }
 }
 
-impl Recipe {
-    /// Returns the recipes that do a little less than this one under Patroni, the greatest reductions first.
-    pub fn simpler(&self, space: Space) -> Vec<Self> {
-        self.simpler_among(&space)
-    }
-}
-
 impl PeerGroup {
     /// The peers that a node has under Patroni.
     pub const ALL: [Self; 5] = [Self::All, Self::Members, Self::Store, Self::Proxy, Self::OneStandby];

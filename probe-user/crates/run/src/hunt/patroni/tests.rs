@@ -2,9 +2,9 @@ use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     hunt::{
-        ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, REPEATS,
-        Recipe, RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
-        scenario::FindFacts, system::hunted,
+        ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, Recipe,
+        RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
+        scenario::FindFacts, search::REPEATS, system::hunted,
     },
     trial_scenario::prepare,
 };
@@ -119,7 +119,7 @@ fn planted_faults_are_found_and_shrunk() {
             let found = finds(&trials);
             let [found] = &found[..] else { panic!("fault {place}, seed {seed}: {} finds", found.len()) };
             assert!(planted(found.smallest).is_some());
-            let simpler = found.smallest.simpler(LAB);
+            let simpler = found.smallest.simpler_among(&LAB);
             let smallest = simpler.iter().all(|recipe| planted(recipe).is_none());
             assert!(smallest, "fault {place}, seed {seed}: {}", found.smallest.in_words());
             let HarmTrials { did, ran, .. } = *found;

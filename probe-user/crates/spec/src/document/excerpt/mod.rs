@@ -15,7 +15,7 @@ pub(super) use keys::{VARIABLES, shows};
 use scan::{Hidden, hidden_in};
 
 /// What stands in the place of a secret.
-pub const MASK: &str = "***";
+pub(crate) const MASK: &str = "***";
 
 /// A text, and the parts of it that an error hides.
 #[derive(Debug)]

@@ -214,7 +214,7 @@ impl Narrowing {
 
     /// Sets a seed if random choices need one and none is given, so that a run can be repeated. `more` says whether the rule
     /// makes other random choices than which packets to hit.
-    pub fn settle_seed(&mut self, more: bool, seed: impl FnOnce() -> u64) {
+    pub(crate) fn settle_seed(&mut self, more: bool, seed: impl FnOnce() -> u64) {
         if (more || self.probability.is_some()) && self.seed.is_none() {
             self.seed = Some(Seed(seed()));
         }

@@ -29,7 +29,7 @@ pub use serve::serve;
 const DEVICE: &str = "nsplit-";
 
 /// Returns whether an interface is a holder's device. Rules never apply to those.
-pub fn is_device(name: &str) -> bool {
+pub(crate) fn is_device(name: &str) -> bool {
     name.strip_prefix(DEVICE).is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_digit()))
 }
 

@@ -163,7 +163,7 @@ const FREED_WITHIN: Duration = Duration::from_millis(300);
 ///
 /// It cannot find a filter in a network namespace that has neither a name nor a process, nor programs that are no
 /// longer attached but that a process keeps open.
-pub fn sweep(scope: RevertScope) -> Result<Cleared, DatapathError> {
+pub(crate) fn sweep(scope: RevertScope) -> Result<Cleared, DatapathError> {
     wait_until_freed();
     let (programs, others): (Vec<_>, Vec<_>) =
         our_programs(|_| true)?.into_iter().partition(|program| scope.includes(program.host));

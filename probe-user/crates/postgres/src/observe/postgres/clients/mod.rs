@@ -13,7 +13,7 @@ mod table;
 mod way;
 mod writer;
 
-pub use own_cluster::identity_now;
+pub(crate) use own_cluster::identity_now;
 pub(crate) use own_cluster::{OwnCluster, Unproven};
 pub(crate) use rows::Leader;
 

@@ -80,7 +80,7 @@ impl From<Unproven> for String {
 }
 
 /// Asks the Patronis from the observer's place for the identity of their cluster.
-pub fn identity_now(inventory: &Inventory) -> Result<ClusterIdentity, ObserveError> {
+pub(crate) fn identity_now(inventory: &Inventory) -> Result<ClusterIdentity, ObserveError> {
     within(inventory.observed_from(), || {
         let own = OwnCluster::new(inventory, &Access::of(inventory), None);
         block_on(own.identity())?.cloned().map_err(|why| ObserveError::Start(io::Error::other(why)))

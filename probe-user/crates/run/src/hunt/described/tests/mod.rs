@@ -7,9 +7,10 @@ use miette::Diagnostic;
 use super::{ServerAction, ServerVerb, space::SystemSpace};
 use crate::{
     hunt::{
-        Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, REPEATS, Recipe,
-        RecipeCut, Search, Trial, TrialOutcome, Wait, check, finds,
+        Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, Recipe, RecipeCut,
+        Search, Trial, TrialOutcome, Wait, check, finds,
         scenario::FindFacts,
+        search::REPEATS,
         system::{Faults, Hunted, hunted},
     },
     made_up::system::{cluster, sample_of_a_system, story},

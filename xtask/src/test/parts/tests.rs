@@ -21,7 +21,7 @@ fn guarded_paths_exist() {
 }
 
 #[test]
-fn contributing_says_what_each_heavy_part_guards() {
+fn the_design_page_says_what_each_heavy_part_guards() {
     let row = |part: &Part| {
         let guarded = match part.guards {
             Guards::Everything => "every change".to_owned(),
@@ -29,14 +29,14 @@ fn contributing_says_what_each_heavy_part_guards() {
             Guards::Paths(paths) => {
                 let mut paths = paths.to_vec();
                 paths.retain(|path| !path.starts_with("probe-user/tests/"));
-                format!("`{}`", paths.join("`, `").replace("probe-user/", ""))
+                format!("`{}`", paths.join("`, `").replace("probe-user/crates/", ""))
             }
         };
         format!("| `{}` | {} | {guarded} |\n", part.name, part.what)
     };
     let table: String = PARTS.iter().filter(|part| part.weight == Weight::Heavy).map(row).collect();
-    let page = fs::read_to_string(crate::root().join("CONTRIBUTING.md")).unwrap();
-    assert!(page.contains(&table), "CONTRIBUTING.md needs these rows:\n{table}");
+    let page = fs::read_to_string(crate::root().join("docs/design/tests.md")).unwrap();
+    assert!(page.contains(&table), "docs/design/tests.md needs these rows:\n{table}");
 }
 
 /// Asks nextest for the real tests of the whole workspace.

@@ -207,7 +207,6 @@ pub struct Sightings {
 /// The counter of a rule on one processor.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counter {
     /// The hits of TCP with a port from [`FIRST_OBSERVER_PORT`] on.
     pub of_observers: u64,

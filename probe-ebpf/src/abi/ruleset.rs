@@ -18,7 +18,6 @@ pub const fn situation(way: Way, carries: Carries) -> usize {
 /// intersection of these sets (bit-vector classification: Lakshman and Stiliadis, SIGCOMM 1998).
 #[repr(C)]
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Ruleset {
     /// The class of each port, if it is the node's port. It is an index into `own_ports`.
     pub own_class: [u16; 65536],

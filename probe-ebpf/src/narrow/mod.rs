@@ -29,7 +29,6 @@ pub use position::{FlowLength, Position};
 /// The extra conditions of a rule. A condition that is all zero matches every packet.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Sieve {
     /// Hits only the packets of some sockets. [`hits`] leaves that to the caller, which knows the socket.
     pub owner: Owner,

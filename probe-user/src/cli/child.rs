@@ -1,7 +1,6 @@
 //! The user's command after `--`.
 
 use std::{
-    env,
     ffi::OsString,
     os::unix::process::ExitStatusExt,
     process::{Child, Command, ExitStatus},
@@ -9,8 +8,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use netsplit_base::programs;
 use rustix::process::{Pid, Signal, kill_process};
-use which::which_in;
 
 /// How often netsplit looks whether the command has ended.
 pub(super) const GLANCE: Duration = Duration::from_millis(5);
@@ -22,9 +21,8 @@ const ESCALATION: [(Duration, Signal); 2] =
 /// Fails if there is no such program, and says that nothing was `done`. Returns `None` without a command.
 pub(super) fn command(words: &[OsString], done: &str) -> miette::Result<Option<Command>> {
     let [program, arguments @ ..] = words else { return Ok(None) };
-    let path = env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
     miette::ensure!(
-        which_in(program, Some(path), ".").is_ok(),
+        programs::find(program).is_some(),
         help =
             "name a program in PATH, or an executable file; for a line of the shell, write `-- sh -c 'LINE'`",
         "the command `{}` is not found, so nothing was {done}",

@@ -21,6 +21,7 @@ pub fn log_filter(written: &str, verbose: u8) -> Targets {
         .with_default(others)
         .with_target("netsplit", own)
         .with_target("netlink_packet_route", Level::ERROR)
+        .with_target("aya::kernel_features", Level::ERROR)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ pub mod clock;
 pub mod consequence;
 pub mod errors;
 pub mod private;
+pub mod programs;
 pub mod shell;
 pub mod threads;
 pub mod visible;

@@ -61,8 +61,8 @@ pub use privilege::{
     missing_for_ebpf, privilege_fix,
 };
 pub use proc_files::{
-    THIS_THREAD, ephemeral_ports, ip_sockets, open_file, open_files, read_proc, read_proc_of_machine,
-    unix_sockets,
+    THIS_THREAD, ephemeral_ports, file_locks, ip_sockets, open_file, open_files, read_proc,
+    read_proc_of_machine, unix_sockets,
 };
 pub use process::{Paused, Process, ProcessError};
 pub use program::{Program, ProgramError, helper, start_helpers_from};

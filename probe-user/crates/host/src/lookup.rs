@@ -16,7 +16,7 @@ use crate::{
     identify::identify,
     namespace_of,
     netlink::ask,
-    read_proc,
+    proc_files::read_rows,
     resolver::{addresses_at, dns_servers},
     within,
 };
@@ -90,9 +90,8 @@ fn addresses(target: &Target, is_wanted: fn(AddressScope) -> bool) -> Vec<(u32, 
 
 /// Returns the gateways of the default routes for IPv4.
 fn gateways() -> Vec<IpAddr> {
-    let Ok(RouteEntries(mut routes)) = read_proc(format_args!("{THIS_THREAD}/net/route")) else {
-        return Vec::new();
-    };
+    let rows = read_rows(format_args!("{THIS_THREAD}/net/route")).unwrap_or_default();
+    let mut routes: Vec<_> = rows.into_iter().flat_map(|RouteEntries(routes)| routes).collect();
     routes.retain(|route| route.destination.is_unspecified() && !route.gateway.is_unspecified());
     routes.iter().map(|route| route.gateway.into()).collect()
 }

@@ -3,7 +3,7 @@
 use std::{fmt::Display, fs, io, net::SocketAddr, ops::RangeInclusive, os::fd::RawFd, path::PathBuf};
 
 use procfs::{
-    FromRead, FromReadSI,
+    FromRead, FromReadSI, Lock, Locks,
     net::{TcpNetEntries, TcpNetEntry, UnixNetEntries, UnixNetEntry},
     process::FDTarget,
 };
@@ -19,6 +19,20 @@ pub fn read_proc<T: FromRead>(file: impl Display) -> io::Result<T> {
 /// Reads such a file whose numbers depend on the machine's byte order or clock.
 pub fn read_proc_of_machine<T: FromReadSI>(file: impl Display) -> io::Result<T> {
     T::from_read(text_of(file)?.as_bytes(), procfs::current_system_info()).map_err(io::Error::other)
+}
+
+/// Reads a table with a heading. Each result has one row, because `procfs` would refuse the whole table for one row that it cannot parse.
+pub(crate) fn read_rows<T: FromRead>(file: impl Display) -> io::Result<Vec<T>> {
+    let text = text_of(file)?;
+    Ok(text.lines().skip(1).filter_map(|row| T::from_read(format!("\n{row}").as_bytes()).ok()).collect())
+}
+
+/// Returns the locks of flock(2). `procfs` cannot parse some leases, which stand in the same file.
+pub fn file_locks() -> io::Result<Vec<Lock>> {
+    let text = text_of("locks")?;
+    let rows: Vec<&str> = text.lines().filter(|row| row.contains(" FLOCK ")).collect();
+    let Locks(locks) = Locks::from_read(rows.join("\n").as_bytes()).map_err(io::Error::other)?;
+    Ok(locks)
 }
 
 /// The name of a process or of a socket can have any bytes, and `procfs` takes only UTF-8.
@@ -44,8 +58,8 @@ pub fn ip_sockets(process: impl Display, protocol: &str) -> io::Result<Vec<TcpNe
 
 /// Returns the Unix sockets in the network namespace of a process.
 pub fn unix_sockets(pid: u32) -> io::Result<Vec<UnixNetEntry>> {
-    let UnixNetEntries(sockets) = read_proc(format_args!("{pid}/net/unix"))?;
-    Ok(sockets)
+    let rows = read_rows(format_args!("{pid}/net/unix"))?;
+    Ok(rows.into_iter().flat_map(|UnixNetEntries(sockets)| sockets).collect())
 }
 
 /// Returns the open files of a process, each with its number. Unlike the list of `procfs`, it has an error for a file that netsplit may not see.
@@ -103,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_name_that_is_no_text_hides_no_unix_socket() {
-        let name = [b"\xff\xfe", process::id().to_string().as_bytes()].concat();
+        let name = [b"\xff\n\xfe", process::id().to_string().as_bytes()].concat();
         let odd = UnixListener::bind_addr(&net::SocketAddr::from_abstract_name(name).unwrap()).unwrap();
         let Ok(FDTarget::Socket(inode)) = open_file(process::id(), odd.as_raw_fd()) else { panic!() };
         assert!(unix_sockets(process::id()).unwrap().iter().any(|socket| socket.inode == inode));

@@ -141,7 +141,7 @@ fn program() -> Result<PathBuf, Error> {
         Some(file) => {
             (Some(PathBuf::from(file)).filter(|file| file.is_file()), "NETSPLIT_PROGRAM names no file")
         }
-        None => (which::which("netsplit").ok(), "it is not in PATH"),
+        None => (netsplit_base::programs::find("netsplit"), "it is not in PATH"),
     };
     found.and_then(|file| path::absolute(file).ok()).ok_or_else(|| {
         Error(format!(

@@ -72,6 +72,7 @@ const WORLD: &[&str] = &[
     "agent::Agent",
     "EventSink",
     "at_once",
+    "programs::find",
     "load",
     // The edges of this crate.
     "crate::crew",

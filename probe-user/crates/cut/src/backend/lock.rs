@@ -9,8 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use netsplit_host::read_proc;
-use procfs::{LockType, Locks};
+use netsplit_host::file_locks;
 use rustix::{
     fs::{FlockOperation, Mode, OFlags, flock, major, minor, openat},
     io::Errno,
@@ -87,8 +86,6 @@ impl Busy {
 
 /// Returns the process that holds a lock on the file with this device and inode.
 pub fn lock_holder((device, inode): (u64, u64)) -> Option<u32> {
-    let Locks(locks) = read_proc("locks").ok()?;
-    let file = (major(device), minor(device), inode);
-    let mut on_file = locks.iter().filter(|lock| (lock.devmaj, lock.devmin, lock.inode) == file);
-    on_file.find(|lock| lock.lock_type == LockType::FLock)?.pid.map(i32::cast_unsigned)
+    let (locks, file) = (file_locks().ok()?, (major(device), minor(device), inode));
+    locks.iter().find(|lock| (lock.devmaj, lock.devmin, lock.inode) == file)?.pid.map(i32::cast_unsigned)
 }

@@ -99,7 +99,9 @@ fn ensure_qdisc(
         return Ok(());
     }
     match qdisc_add_clsact(interface.index) {
-        Ok(()) | Err(TcError::AlreadyAttached) => Ok(()),
+        Ok(()) => Ok(()),
+        // Another program has created it at this moment.
+        Err(TcError::NetlinkError(error)) if error.raw_os_error() == Some(libc::EEXIST) => Ok(()),
         Err(error) => Err(failed(&interface.name, "created")(Box::new(error))),
     }
 }

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{env, time::Duration};
+use std::{path::Path, time::Duration};
 
 use super::{
     Cutting,
@@ -11,6 +11,7 @@ use super::{
     moves::resolve_by,
 };
 use netsplit_base::errors::in_a_line;
+use netsplit_base::programs;
 use netsplit_protocol::{
     agent::{ActionRequest, Agent, Operation, RefusalReason, Refused, Request, Scripts, TO_THE_END},
     cut::CutRehearsal,
@@ -267,8 +268,8 @@ impl<'r> Rehearsal<'r> {
 
 /// Looks for a program on this machine, where the step `run` starts it.
 fn find(program: &str) -> Result<(), String> {
-    // Without `PATH`, the system has folders of its own.
-    if which::which(program).is_ok() || env::var_os("PATH").is_none() && !program.contains('/') {
+    // A dry run needs no root, and only root may be able to run the file.
+    if programs::find(program).is_some() || program.contains('/') && Path::new(program).exists() {
         Ok(())
     } else {
         Err(format!("this machine has no program `{program}`; install it, or write its path"))

@@ -141,7 +141,9 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
         }
     }
     let mut others = Ok(OtherHosts::default());
-    if args.all {
+    // The list of cuts lacks a place that cannot be read.
+    let is_listed_everywhere = |id: &CutId| known.iter().filter(|cut| cut.id == *id).count() >= places.len();
+    if args.all || !args.cuts.iter().all(is_listed_everywhere) {
         others = agent.call(Request::OtherHosts(places.to_vec()), TO_THE_END);
     }
     if others.as_ref().is_ok_and(|seen| seen.has_unreadable_cuts) {
@@ -150,6 +152,10 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
             listed(places, ",")
         );
         failed.push(Refused::of(RefusalReason::Host, why));
+    }
+    if !args.all {
+        // Only `--all` speaks of the cuts of other hosts.
+        others = others.map(|_| OtherHosts::default());
     }
     joined(failed).map_or(Ok(Ended { cuts: ended, unlisted: false, others }), Err)
 }

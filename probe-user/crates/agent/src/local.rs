@@ -204,28 +204,33 @@ impl Local {
         }
     }
 
-    fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, Refused> {
+    fn revert(&self, id: &CutId) -> Result<Vec<CutStatus>, CutError> {
         let own_cut = lock(&self.own_cuts).remove(id);
         match own_cut {
-            None => Ok(cut::revert(id)?),
+            None => cut::revert(id),
             Some(mut own_cut) => {
                 let ended = own_cut.revert();
                 if own_cut.in_force {
                     // The agent tries again when it ends; if that fails too, the lease ends the cut.
                     lock(&self.own_cuts).insert(id.clone(), own_cut);
                 }
-                Ok(ended?)
+                ended
             }
         }
     }
 
     fn revert_and_report(&self, id: &CutId) -> Result<Answer, Refused> {
-        let ended = self.revert(id)?;
+        let reverted = self.revert(id);
+        let ended: &[CutStatus] = match &reverted {
+            Ok(ended) | Err(CutError::PartlyReverted { ended, .. }) => ended,
+            Err(_) => &[],
+        };
         // Other hosts of the cut may answer much later, so each one reports the moment itself. The runner records
         // the end of a lease, because an event from here would count as late.
         for last in ended.iter().filter(|last| !last.expired) {
             self.events.send(Event::now(Some(&last.node), Source::Cut, None, Reverted::of(last)));
         }
+        let ended = reverted?;
         // NAT or a firewall can have begun during the cut.
         if lock(&self.own_ids).contains(id) {
             self.record_doubts(id, &ended);

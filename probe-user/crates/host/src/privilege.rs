@@ -32,6 +32,11 @@ pub fn missing_capabilities() -> Vec<&'static str> {
     if effective.contains(CapabilitySet::NET_ADMIN) { Vec::new() } else { missing_from(effective) }
 }
 
+/// Returns whether this thread can enter other network namespaces.
+pub fn can_enter_namespaces() -> bool {
+    effective().contains(CapabilitySet::SYS_ADMIN)
+}
+
 /// Returns the capabilities that this thread lacks to cut by eBPF, and to see all cuts of the machine.
 pub fn missing_for_ebpf() -> Vec<&'static str> {
     let missing = missing_from(effective());

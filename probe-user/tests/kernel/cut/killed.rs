@@ -12,7 +12,9 @@ use rustix::{
 use crate::{
     command::{Files, inventory, kill_after, revert},
     cut::traffic::{Met, NODE, flows_again, new_connection},
-    harness::{Pair, at_once, holder, netsplit, netsplit_command, pin_root, pins_of, poll_until},
+    harness::{
+        Pair, at_once, holder, netsplit, netsplit_command, output_of, pin_root, pins_of, poll_until, run_line,
+    },
 };
 
 /// Returns a random delay of at most `limit`.
@@ -189,12 +191,47 @@ fn a_broken_datapath_does_not_block_an_apply() {
 
 #[test]
 fn a_revert_that_cannot_read_one_node_of_its_cut_is_unknown() {
+    for backend in ["tc", "nft"] {
+        for is_by_places in [false, true] {
+            let pair = Pair::new();
+            with_own_bpffs(|| {
+                let id = cut_both(&pair, backend);
+                if backend == "tc" {
+                    std::fs::remove_file(pins_of(&pair.peer_target()).join("JOURNAL")).unwrap();
+                } else {
+                    let set = format!("inet netsplit journal_{id}");
+                    run_line(&format!("ip netns exec {} nft delete element {set} {{ 0 }}", pair.peer));
+                }
+                let places = format!("{},{}", pair.node_target(), pair.peer_target());
+                let words =
+                    if is_by_places { vec!["revert", &id, "--on", &places] } else { vec!["revert", &id] };
+                netsplit(&words).assert_ends(3, "may still be in force");
+                assert!(!netsplit(&["status", "--on", &pair.node_target().to_string()]).data().contains(&id));
+            });
+        }
+    }
+}
+
+#[test]
+fn a_revert_that_cannot_enter_one_node_of_its_cut_is_unknown() {
     let pair = Pair::new();
-    with_own_bpffs(|| {
-        let nodes = [("a", pair.node_target(), "10.99.0.1"), ("b", pair.peer_target(), "10.99.0.2")];
-        let policy = "topology = [{ kind = 'edge', between = ['a', 'b'], action = 'drop' }]";
-        let id = Files::new(&inventory(&nodes), policy).run("apply", &["--for", "60s"]).id();
-        std::fs::remove_file(pins_of(&pair.peer_target()).join("JOURNAL")).unwrap();
-        netsplit(&["revert", &id]).assert_ends(3, "has ended on a, but it may still be in force");
-    });
+    let id = cut_both(&pair, "nft");
+    let mut limited = std::process::Command::new("ip");
+    limited.args([
+        "netns",
+        "exec",
+        &pair.node,
+        "setpriv",
+        "--bounding-set=-sys_admin",
+        "--inh-caps=-sys_admin",
+    ]);
+    limited.arg(netsplit_command().get_program()).args(["revert", &id]);
+    output_of(&mut limited).assert_ends(3, "has ended on a, but it may still be in force");
+}
+
+/// Cuts the node `a` from its peer `b`, on both of them. Returns the cut's id.
+fn cut_both(pair: &Pair, backend: &str) -> String {
+    let nodes = [("a", pair.node_target(), "10.99.0.1"), ("b", pair.peer_target(), "10.99.0.2")];
+    let policy = "topology = [{ kind = 'edge', between = ['a', 'b'], action = 'drop' }]";
+    Files::new(&inventory(&nodes), policy).run("apply", &["--for", "60s", "--backend", backend]).id()
 }

@@ -4,7 +4,7 @@ use super::{NftError, datapath::DatapathError, privilege_fix};
 use netsplit_host::{NamespaceError, missing_capabilities, missing_for_ebpf};
 use netsplit_protocol::{
     agent::{RefusalReason, Refused},
-    cut::{CutId, UnsupportedRule},
+    cut::{CutId, CutStatus, UnsupportedRule},
 };
 use netsplit_spec::{
     cluster::{Protected, Target},
@@ -59,8 +59,15 @@ pub enum CutError {
     Moment,
     #[error("no cut {0} is in force; `netsplit status` lists the cuts")]
     NoSuchCut(CutId),
-    #[error("the cut {cut} has ended on {ended}, but it may still be in force on a node that cannot be read")]
-    PartlyReverted { cut: CutId, ended: String, source: Box<CutError> },
+    #[error(
+        "the cut {cut} has ended on {}, but it may still be in force on a node that cannot be read",
+        nodes_of(ended)
+    )]
+    PartlyReverted { cut: CutId, ended: Vec<CutStatus>, source: Box<CutError> },
+}
+
+fn nodes_of(parts: &[CutStatus]) -> String {
+    parts.iter().map(|part| part.node.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the text of [`CutError::Protected`], with the key that spares the address.

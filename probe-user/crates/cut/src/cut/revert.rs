@@ -7,6 +7,7 @@ use crate::backend::{
     CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_ebpf_privilege,
     check_privilege, history,
 };
+use netsplit_host::can_enter_namespaces;
 use netsplit_protocol::{
     agent::Removed,
     cut::{Cut, CutId, CutStatus},
@@ -31,6 +32,7 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     let mut ended = Vec::new();
     let mut failed = None;
     let mut unread = None;
+    let mut unread_elsewhere = None;
     // On how many nodes the cut has to end, if that is known.
     let mut nodes = targets.map(<[Target]>::len);
     for enforcer in busy() {
@@ -38,7 +40,7 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
         let lock = match enforcer.lock(&[]) {
             Ok(lock) => lock,
             Err(error) => {
-                unread = unread.or(Some(error));
+                unread_elsewhere = unread_elsewhere.or(Some(error));
                 continue;
             }
         };
@@ -76,6 +78,12 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
         if !ended.is_empty() {
             break;
         }
+        unread_elsewhere = unread_elsewhere.or(unread.take());
+    }
+    if ended.is_empty() {
+        unread = unread_elsewhere;
+    } else if !can_enter_namespaces() && nodes.is_some_and(|nodes| ended.len() < nodes) {
+        unread = unread.or(Some(CutError::Privilege(vec!["CAP_SYS_ADMIN"])));
     }
     match (failed, unread) {
         (Some(error), _) => Err(error),
@@ -84,12 +92,7 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
         // The cut may be where this process cannot look.
         (None, None) if ended.is_empty() => check_ebpf_privilege().and(Err(CutError::NoSuchCut(id.clone()))),
         (None, Some(error)) if nodes != Some(ended.len()) => {
-            let names: Vec<&str> = ended.iter().map(|part| part.node.as_str()).collect();
-            Err(CutError::PartlyReverted {
-                cut: id.clone(),
-                ended: names.join(", "),
-                source: Box::new(error),
-            })
+            Err(CutError::PartlyReverted { cut: id.clone(), ended, source: Box::new(error) })
         }
         (None, _) => Ok(ended),
     }

@@ -1,6 +1,7 @@
 //! The table of the connections that rules with `only_open` or `idle` track.
 
-use probe_ebpf::abi::{Connection, FlowKey, RuleState};
+use probe_ebpf::abi::{FlowKey, RuleState};
+use probe_ebpf::narrow::Connection;
 
 use super::{
     CutList, DatapathError, Pins,

@@ -16,9 +16,7 @@ pub use link::{LinkKey, MAX_LINKS};
 pub use mask::RuleMask;
 pub use ruleset::{Entry, MAX_DEADLINES, NEVER_NS, Ruleset, SITUATIONS, situation};
 
-pub use crate::narrow::{
-    Chance, Connection, FlagPattern, Flap, FlowLength, Length, Nth, Owner, Pace, Position, Sieve,
-};
+use crate::narrow::{Connection, FlowLength, Sieve};
 
 /// The version of these types, of the maps, and of their meaning. Raise it with every change: user space
 /// refuses a datapath of another version.

@@ -1,7 +1,8 @@
 //! Tracks TCP connections for the rules with `only_open` or `idle`.
 
+use probe_ebpf::narrow::Connection;
 use probe_ebpf::{
-    abi::{Connection, FlowKey, MAX_RULES},
+    abi::{FlowKey, MAX_RULES},
     decode::tcp_flag::FIN,
     narrow::{Change, Forgetting},
 };

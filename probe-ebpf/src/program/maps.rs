@@ -6,11 +6,12 @@ use aya_ebpf::{
     maps::{Array, HashMap, LpmTrie, LruHashMap, PerCpuArray, ProgramArray, RingBuf},
 };
 use probe_ebpf::abi::{
-    Connection, Control, Counter, DATAPATH_EVENTS, DelayRoute, DelayRouteKey, FlowKey, FlowLength,
-    InterfaceKey, JournalPage, LinkKey, MAX_ACTIONS, MAX_BOUND_INTERFACES, MAX_CONNECTIONS, MAX_COUNTERS,
-    MAX_DELAY_ROUTES, MAX_FLOWS, MAX_JOURNAL_PAGES, MAX_LINKS, MAX_PEERS, Origin, PeerKey, Return, RuleMask,
-    RuleState, Ruleset, Sightings,
+    Control, Counter, DATAPATH_EVENTS, DelayRoute, DelayRouteKey, FlowKey, InterfaceKey, JournalPage,
+    LinkKey, MAX_ACTIONS, MAX_BOUND_INTERFACES, MAX_CONNECTIONS, MAX_COUNTERS, MAX_DELAY_ROUTES, MAX_FLOWS,
+    MAX_JOURNAL_PAGES, MAX_LINKS, MAX_PEERS, Origin, PeerKey, Return, RuleMask, RuleState, Ruleset,
+    Sightings,
 };
+use probe_ebpf::narrow::{Connection, FlowLength};
 use probe_ebpf::{narrow::Sender, traffic::MAX_TRAFFIC};
 
 #[map]
@@ -62,7 +63,7 @@ pub(super) static HITS: RingBuf = RingBuf::with_byte_size(1 << 20, 0);
 #[map]
 static JOURNAL: HashMap<u32, JournalPage> = HashMap::with_max_entries(MAX_JOURNAL_PAGES, BPF_F_NO_PREALLOC);
 
-/// The lengths of the flows that rules with a [`Position`](probe_ebpf::abi::Position) follow.
+/// The lengths of the flows that rules with a [`Position`](probe_ebpf::narrow::Position) follow.
 #[map]
 pub(super) static FLOWS: LruHashMap<FlowKey, FlowLength> = LruHashMap::with_max_entries(MAX_FLOWS, 0);
 

@@ -2,8 +2,9 @@
 
 use core::intrinsics::{AtomicOrdering, atomic_xadd};
 
+use probe_ebpf::narrow::{FlowLength, Pace, Sieve};
 use probe_ebpf::{
-    abi::{FlowKey, FlowLength, MAX_RULES, Pace, RuleState, Sieve},
+    abi::{FlowKey, MAX_RULES, RuleState},
     narrow::{Memory, hits, hits_uncounted},
 };
 

@@ -5,7 +5,7 @@
 //!
 //! ```no_run
 //! use std::{io::ErrorKind, net::{TcpListener, TcpStream}, time::Duration};
-//! use crate::Policy;
+//! use netsplit_kit::Policy;
 //!
 //! let server = TcpListener::bind("127.0.0.1:0")?;
 //! let address = server.local_addr()?;

@@ -6,7 +6,7 @@
 //! Each machine of the cluster is a network namespace with one interface on a common bridge.
 //! Nothing appears in the caller's own network namespace.
 //!
-//! [`hosts`] are the other kind of cluster: complete servers that are reached by SSH. [`setup`] installs what both kinds need.
+//! [`hosts`] are the other kind of cluster: complete servers that are reached by SSH. `netsplit-setup` installs what both kinds need.
 
 mod create;
 mod distance;

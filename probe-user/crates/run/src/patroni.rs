@@ -5,7 +5,7 @@ use crate::{
     system::{Judged, Versions},
 };
 use netsplit_history::View;
-use netsplit_spec::cluster::{Inventory, Setup};
+use netsplit_spec::cluster::{Inventory, PatroniSetup};
 
 pub(crate) struct Postgres;
 
@@ -31,7 +31,7 @@ impl Judged for Patroni {
     }
 
     /// What is known of a lab follows from its options.
-    fn setup(&self, cluster: &Inventory) -> Setup {
+    fn setup(&self, cluster: &Inventory) -> PatroniSetup {
         if cluster.lab.is_some() { cluster.patroni.clone() } else { cluster.setup() }
     }
 

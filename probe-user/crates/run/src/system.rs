@@ -8,7 +8,7 @@ use crate::{
 };
 use netsplit_history::View;
 use netsplit_spec::{
-    cluster::{Inventory, Setup},
+    cluster::{Inventory, PatroniSetup},
     system::SystemKind,
 };
 
@@ -36,8 +36,8 @@ pub(crate) trait Judged {
     }
 
     /// Returns the settings that a record keeps.
-    fn setup(&self, cluster: &Inventory) -> Setup {
-        Setup { haproxy: cluster.haproxy.as_ref().map(|_| true), ..Setup::default() }
+    fn setup(&self, cluster: &Inventory) -> PatroniSetup {
+        PatroniSetup { haproxy: cluster.haproxy.as_ref().map(|_| true), ..PatroniSetup::default() }
     }
 
     /// Returns the numbers that comparisons have only for this kind.

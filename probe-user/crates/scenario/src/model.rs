@@ -7,7 +7,7 @@ use crate::{Expectation, LabNeeds, Step, When};
 use netsplit_spec::{
     accept::Accept,
     clients::{BESIDE, DeclaredClient},
-    cluster::{Inventory, Setup},
+    cluster::{Inventory, PatroniSetup},
     policy::Role,
 };
 
@@ -67,7 +67,7 @@ impl Scenario {
     }
 
     /// Returns the roles that steps and expectations for this cluster name, except those in policies.
-    fn roles(&self, setup: &Setup) -> Vec<&Role> {
+    fn roles(&self, setup: &PatroniSetup) -> Vec<&Role> {
         let steps = self.steps.iter().filter(|step| step.is_for(setup)).flat_map(Step::roles);
         let expectations = self.expectations.iter().filter(|expectation| expectation.when.holds(setup));
         steps.chain(expectations.filter_map(Expectation::node)).collect()

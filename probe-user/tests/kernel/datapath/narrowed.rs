@@ -13,7 +13,7 @@ use netsplit_spec::{
         narrow::{AboveRate, Flap, FromByte, FromPacket, LongerThan, Narrowing, Probability, Seed},
     },
 };
-use probe_ebpf::{abi::Chance, decode::tcp_flag::ACK, frames::Frame};
+use probe_ebpf::{decode::tcp_flag::ACK, frames::Frame, narrow::Chance};
 
 use crate::{
     datapath::test_run::Loaded,

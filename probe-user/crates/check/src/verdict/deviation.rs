@@ -2,7 +2,7 @@
 
 use super::{DeviationRecord, RunResult};
 use netsplit_scenario::{Judgement, Scenario};
-use netsplit_spec::cluster::Setup;
+use netsplit_spec::cluster::PatroniSetup;
 
 /// Returns what was observed for each expectation, such as `leader lost: after 21.3 s`.
 pub fn measured(result: &RunResult) -> Vec<String> {
@@ -38,7 +38,7 @@ fn in_words(judged: &Judgement) -> String {
 }
 
 /// Returns the scenario's deviations for this cluster.
-pub(super) fn recorded(scenario: &Scenario, setup: &Setup) -> Vec<DeviationRecord> {
+pub(super) fn recorded(scenario: &Scenario, setup: &PatroniSetup) -> Vec<DeviationRecord> {
     let here = scenario.deviations.iter().filter(|deviation| deviation.when.holds(setup));
     here.map(|deviation| DeviationRecord {
         claim: deviation.claim.clone().or_else(|| scenario.document.clone()),

@@ -15,7 +15,7 @@ use netsplit_protocol::{
 use netsplit_scenario::Scenario;
 use netsplit_spec::{
     accept::Accept,
-    cluster::{Setup, Timings},
+    cluster::{PatroniSetup, Timings},
 };
 
 /// The facts that all groups of a run share.
@@ -29,7 +29,7 @@ pub(super) struct RecordedRun<'r> {
     pub(super) zero: Option<Zero>,
     pub(super) environment: Option<&'r Environment>,
     pub(super) timings: Timings,
-    pub(super) setup: Setup,
+    pub(super) setup: PatroniSetup,
     /// The limits by which the figures are judged.
     pub(super) accept: Accept,
     pub(super) defaults: Defaults,

@@ -31,6 +31,7 @@ use netsplit_base::{
     threads::lock,
 };
 use netsplit_host::PRIVILEGE_FIX;
+use netsplit_protocol::agent::PatroniChoice;
 use netsplit_protocol::{
     agent::{Agent, Answer, RefusalReason, Refused, Request, Reservation, StopCheck},
     cut::CutId,
@@ -310,7 +311,8 @@ impl Agent for Session {
             request,
             Request::Prepare(..) | Request::Revert(..) | Request::Reserve(_) | Request::Status
         );
-        let may_need_privileges = matches!(request, Request::Discover(..));
+        let may_need_privileges =
+            matches!(&request, Request::Discover(_, choice) if *choice == PatroniChoice::default());
         if (removes_agent || needs_privileges)
             && let Some(lacks) = self.lacks()
         {

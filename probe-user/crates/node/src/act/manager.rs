@@ -1,21 +1,14 @@
 //! What actions have to know of the program that manages a cluster.
 
 use crate::act::{ActError, ActionContext, Undone};
-use netsplit_protocol::agent::{ActionOutcome, Operation, PatroniRequest};
+use netsplit_protocol::agent::{ActionOutcome, Operation};
 use netsplit_spec::cluster::Inventory;
 
 /// A cluster manager that takes requests, and has a maintenance mode.
 pub trait ClusterManager: Sync {
-    /// Carries out an operation that is about no process, link or machine. By default, a manager knows only requests.
-    fn perform(&self, operation: &Operation, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
-        match operation {
-            Operation::Patroni(request) => self.ask(request, context),
-            _ => Err(ActError::Impossible("this version does not know the action".to_owned())),
-        }
-    }
-
-    /// Sends a request. Every answer is a valid outcome; the controller decides whether it is the expected one.
-    fn ask(&self, request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError>;
+    /// Carries out an operation that is about no process, link or machine. Every answer to a request is a valid outcome; the controller
+    /// decides whether it is the expected one.
+    fn perform(&self, operation: &Operation, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError>;
 
     /// Ends the maintenance mode that a run has switched on, and no other. Without `undo`, only says that it is on.
     fn end_maintenance(&self, cluster: &Inventory, undo: bool) -> Undone;
@@ -27,7 +20,7 @@ pub(crate) struct Unused;
 
 #[cfg(test)]
 impl ClusterManager for Unused {
-    fn ask(&self, _: &PatroniRequest, _: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
+    fn perform(&self, _: &Operation, _: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
         unreachable!("a request")
     }
 

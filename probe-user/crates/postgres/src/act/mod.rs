@@ -31,10 +31,6 @@ impl ClusterManager for Patroni {
         }
     }
 
-    fn ask(&self, request: &PatroniRequest, context: &ActionContext<'_>) -> Result<ActionOutcome, ActError> {
-        ask(request, context)
-    }
-
     fn end_maintenance(&self, cluster: &Inventory, undo: bool) -> Undone {
         maintenance::end_maintenance(cluster, undo)
     }

@@ -34,7 +34,7 @@ use netsplit_scenario::{
 };
 use netsplit_spec::{
     application::Application,
-    cluster::{Inventory, Setup, SiteChange},
+    cluster::{Inventory, PatroniSetup, SiteChange},
     policy::{Role, Roles},
 };
 
@@ -127,9 +127,9 @@ impl<'run> Attempt<'run> {
     }
 
     /// Returns what is known of the cluster. Only its record shows whether the client goes through a pooler.
-    fn setup(&self) -> Setup {
-        let Setup { pooled, probed, .. } = setup(&in_order(self.live.events()));
-        Setup { pooled, probed, ..self.inventory.setup() }
+    fn setup(&self) -> PatroniSetup {
+        let PatroniSetup { pooled, probed, .. } = setup(&in_order(self.live.events()));
+        PatroniSetup { pooled, probed, ..self.inventory.setup() }
     }
 
     /// Waits for a healthy cluster until this moment, then runs the steps.

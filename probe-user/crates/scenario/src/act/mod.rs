@@ -1,6 +1,6 @@
 //! Actions on the cluster itself: turns a step's table into the [`Operation`](netsplit_protocol::agent::Operation) for an agent.
 //!
-//! A new action needs an [`ActionSpec`] here with its line in [`model::ACTIONS`], an `Operation`, and the agent's function that does it.
+//! A new action needs an [`spec::ActionSpec`] here with its line in [`model::ACTIONS`], an `Operation`, and the agent's function that does it.
 
 mod exec;
 mod link;

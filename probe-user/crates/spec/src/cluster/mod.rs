@@ -39,6 +39,3 @@ pub use protected::{Protected, ProtectedError};
 pub use site::{InventoryFile, Site, SiteMistake, SiteTables, Sites};
 pub(crate) use target::endpoint_port;
 pub use target::{SshHost, Target, TargetError, endpoint_address};
-
-/// What is known of a cluster's settings. It decides which steps and expectations are for the cluster (`when`).
-pub type Setup = PatroniSetup;

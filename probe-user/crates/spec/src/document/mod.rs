@@ -8,7 +8,7 @@
 //! single value for a list, and a list of one for a single value.
 //!
 //! ```
-//! use crate::document::read;
+//! use netsplit_spec::document::read;
 //!
 //! let pause = read("pause.toml", r#"wait = "90s""#, |file| {
 //!     let wait = file.required("wait", r#"say how long, as in wait = "10s""#).and_then(|v| v.duration());

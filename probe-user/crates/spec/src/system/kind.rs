@@ -43,7 +43,6 @@ type PlanClients = fn(&Inventory, &Roles) -> Result<Vec<ClientOrder>, String>;
 
 /// What a kind of system has.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a trait of its own")]
 pub struct Profile {
     /// The kind's name in reports.
     pub word: &'static str,
@@ -51,9 +50,6 @@ pub struct Profile {
     pub lead: Lead,
     /// The servers that netsplit knows without `[system.server]`.
     pub servers: &'static [Server],
-    /// Whether netsplit has observers and clients of its own for it.
-    #[deprecated(note = "it only tells the kinds apart: read the field for what differs")]
-    pub is_built_in: bool,
     /// Whether observers watch it over the network, from the observer's place.
     pub is_watched_from_outside: bool,
     /// Whether only the clients beside the nodes show which nodes are writable.
@@ -102,7 +98,6 @@ pub struct Lead {
     pub no_new_leader: &'static str,
 }
 
-#[expect(deprecated, reason = "programs may still read the field")]
 const COMMANDS: Profile = Profile {
     word: "commands",
     lead: Lead {
@@ -114,7 +109,6 @@ const COMMANDS: Profile = Profile {
         no_new_leader: "no other node has led since",
     },
     servers: &[],
-    is_built_in: false,
     is_watched_from_outside: false,
     is_probed_by_writes: true,
     replays_a_log: false,
@@ -135,11 +129,9 @@ const COMMANDS: Profile = Profile {
 const NODES: Profile =
     Profile { word: "only nodes", spans: &[], unwatched: Some("the inventory has only nodes"), ..COMMANDS };
 
-#[expect(deprecated, reason = "programs may still read the field")]
 const POSTGRES: Profile = Profile {
     word: "postgres",
     servers: &[Server::Postgres, Server::Haproxy],
-    is_built_in: true,
     is_watched_from_outside: true,
     is_probed_by_writes: false,
     replays_a_log: true,

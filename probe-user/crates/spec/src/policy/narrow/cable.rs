@@ -1,6 +1,6 @@
 //! `pull_cable = true`: a drop that also stops ARP and IPv6 neighbour discovery.
 
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

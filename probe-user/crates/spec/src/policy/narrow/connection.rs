@@ -1,6 +1,6 @@
 //! `only_open = true`, `idle = "5s"`, `share = 0.25`: conditions that choose whole TCP connections.
 
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! `flap = { period = "2s", duty = 0.5 }`: on and off by the kernel's own clock.
 
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

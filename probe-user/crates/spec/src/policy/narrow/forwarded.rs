@@ -1,6 +1,6 @@
 //! `forwarded = false`: only the packets that the node itself sends or receives.
 
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

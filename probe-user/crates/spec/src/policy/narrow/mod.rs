@@ -30,7 +30,7 @@ pub use nth::Nth;
 pub use pace::AboveRate;
 pub use position::{FromByte, FromPacket};
 pub use probability::Probability;
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 pub use process::{Process, ProcessBy};
 use schemars::JsonSchema;
 pub use seed::Seed;

@@ -1,7 +1,7 @@
 //! `above_rate = { rate = "1Mbit", burst = "16kB" }`: a rate limit. Packets above the rate are hit. With `action = "drop"` that
 //! is a policer, which needs no queue and so no qdisc.
 
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! `probability = 0.3`: random loss.
 
-use probe_ebpf::abi::Sieve;
+use probe_ebpf::narrow::Sieve;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! `process = { user = "postgres" }`: only the packets of one program's sockets.
 
-use probe_ebpf::abi::{Owner, Sieve};
+use probe_ebpf::narrow::{Owner, Sieve};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

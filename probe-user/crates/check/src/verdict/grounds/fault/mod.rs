@@ -17,7 +17,7 @@ use netsplit_protocol::events::{
     Unenforced,
 };
 use netsplit_scenario::{Evidence, Scenario};
-use netsplit_spec::cluster::Setup;
+use netsplit_spec::cluster::PatroniSetup;
 
 /// A busy host can need this long to end a fault.
 const SLOW_HOST: Duration = Duration::from_secs(5);
@@ -86,7 +86,7 @@ fn seconds(span: Duration) -> String {
 /// What all faults of a run are compared with.
 struct Run<'r> {
     table: Timetable<'r>,
-    setup: Setup,
+    setup: PatroniSetup,
     /// Whether a watchdog or the cluster may reset a host.
     allows_resets: bool,
     /// Whether `[system]` describes the cluster.

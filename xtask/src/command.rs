@@ -91,7 +91,8 @@ pub(crate) fn strip(from: &Path, to: &Path) -> Result<(), Failure> {
 
 /// Returns the cargo that runs this program.
 pub(crate) fn cargo() -> Command {
-    from_root(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    // The `cargo` in `PATH` is rustup, which would put its own LLVM before that of the eBPF programs.
+    from_root(env::var_os("CARGO").unwrap_or_else(|| env!("CARGO").into()))
 }
 
 /// Returns a command that runs a program in the root folder of the checkout.

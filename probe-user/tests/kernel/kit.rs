@@ -96,8 +96,9 @@ fn a_stored_run_has_the_numbers_of_its_report() {
         ("stranded", run.stranded()),
     ];
     for (name, figure) in figures {
-        let reported = result["figures"][name]["value"].as_f64();
-        assert_eq!(figure, reported.map_or(Figure::Unknown, Figure::Measured), "{name}");
+        let reported = &result["figures"][name];
+        let known = if reported["at_least"] == true { Figure::AtLeast } else { Figure::Measured };
+        assert_eq!(figure, reported["value"].as_f64().map_or(Figure::Unknown, known), "{name}");
     }
     assert!(matches!(run.outage(), Figure::Measured(seconds) if seconds > 1.0));
     assert!(Run::open(folder.path().join("missing")).is_err());

@@ -107,8 +107,10 @@ fn add_paths(tokens: TokenStream, prefix: &str, paths: &mut BTreeSet<String>) {
 /// Returns what a file uses of the world. Its tests, and the lines that only declare or re-export something, do not count.
 fn world_in(source: &str) -> Vec<&'static str> {
     let product = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    let is_declaration =
-        |line: &str| line.ends_with(';') && (line.starts_with("mod ") || line.starts_with("pub use "));
+    let is_declaration = |line: &str| {
+        line.ends_with(';')
+            && (line.starts_with("mod ") || line.starts_with("pub mod ") || line.starts_with("pub use "))
+    };
     let code: Vec<&str> = product.lines().filter(|line| !is_declaration(line)).collect();
     let mut paths = BTreeSet::new();
     add_paths(code.join("\n").parse().expect("Rust"), "", &mut paths);

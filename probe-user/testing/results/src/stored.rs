@@ -80,7 +80,7 @@ mod tests {
         let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let out = tempfile::tempdir().expect("a folder");
         write_all(&tests.join("tests/host/old_records"), out.path()).expect("old records");
-        let packed = tests.join("report/tests/incidents/records/patroni-hba");
+        let packed = tests.join("crates/report/tests/incidents/records/patroni-hba");
         write_all(&packed, &out.path().join("packed")).expect("a packed record");
         for folder in ["comparison", "comparison/drop-1", "hunt", "map", "recording", "packed"] {
             let summary = fs::read_to_string(out.path().join(folder).join("terminal.txt")).expect(folder);

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [kernels, hosts, pacemaker, pods, containers, paths, psql-18, stores, deployed, systems, drill, labs, container-cuts, bench, packages]
+        part: [failovers, kernels, hosts, pacemaker, pods, containers, paths, psql-18, stores, deployed, systems, drill, labs, container-cuts, bench, packages]
     uses: ./.github/workflows/run.yml
     with:
       command: cargo xtask test --part ${{ matrix.part }}

@@ -77,7 +77,7 @@ mod tests {
         assert!(parts("probe-user/tests/cluster/fixture.rs", false).contains(&"pods"));
         assert!(parts("anywhere/New.java", true).contains(&"java"));
         assert!(parts("probe-user/crates/cut/src/lib.rs", true).contains(&"cuts"));
-        assert_eq!(parts("probe-user/crates/cut/src/lib.rs", false), ["kernels", "container-cuts"]);
+        assert_eq!(parts("probe-user/crates/cut/src/lib.rs", false), ["kernels", "container-cuts", "stress"]);
         assert_eq!(parts("probe-user/crates/fleet/src/lib.rs", false), ["ssh", "pacemaker", "hosts", "pods"]);
     }
 }

@@ -19,7 +19,7 @@ use part::{Kind, Part, Weight};
 use parts::{LONG, PARTS};
 use plan::{Choice, Tests};
 
-/// Run the linters, the unit tests, the simulator, the browser, the cuts, and failovers on labs.
+/// Run the linters, the unit tests, the simulator, the browser, the cuts, and a failover on a lab.
 ///
 /// It installs what these need. It leaves out what this machine cannot run, and says so at its end. With `CI=true`, that is a failure.
 #[derive(Debug, Default, clap::Args)]

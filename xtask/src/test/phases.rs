@@ -65,21 +65,21 @@ impl Phases {
     }
 
     /// Runs the tests that match a filter. If some were spoiled and none has failed, it runs those once more.
-    pub(super) fn nextest(&mut self, name: &str, filter: &str) -> Result<(), Failure> {
+    pub(super) fn nextest(&mut self, name: &str, filter: &str, options: &[&str]) -> Result<(), Failure> {
         let before = self.tests.len();
-        let first = self.one_try(name, filter, 1);
+        let first = self.one_try(name, filter, options, 1);
         let has_run_all = matches!(first, Err(Failure::Ended { code: TESTS_FAILED, .. }));
         if has_run_all && let Some(spoiled) = junit::second_try(&self.tests[before..]) {
             if let Some(phase) = self.done.last_mut() {
                 phase.outcome = Outcome::Spoiled;
             }
-            return self.one_try("second try of spoiled tests", &spoiled, 2);
+            return self.one_try("second try of spoiled tests", &spoiled, options, 2);
         }
         first
     }
 
     /// `.config/nextest.toml` has the settings.
-    fn one_try(&mut self, name: &str, filter: &str, number: u8) -> Result<(), Failure> {
+    fn one_try(&mut self, name: &str, filter: &str, options: &[&str], number: u8) -> Result<(), Failure> {
         let report = crate::root().join("target/nextest/default/junit.xml");
         // If nextest cannot start, the report of an earlier run must not count.
         let _ = fs::remove_file(&report);
@@ -88,6 +88,7 @@ impl Phases {
             .args(["nextest", "run"])
             .args(ALL_TESTS)
             .args(["-E", filter])
+            .args(options)
             .env("TEST_TRY", number.to_string());
         let done = self.phase(name, || command::run(&mut nextest));
         self.tests.extend(junit::read(&fs::read_to_string(report).unwrap_or_default()));

@@ -21,6 +21,9 @@ use crate::{
 /// This nice value has the weight of five sessions, one for each test that runs at a time.
 const NICE: i8 = -7;
 
+/// Without clusters, the processors need not be partly idle. So one more test runs at a time than `.config/nextest.toml` says.
+const WITHOUT_CLUSTERS: &[&str] = &["--test-threads", "6"];
+
 /// What a command wants to run.
 pub(super) struct Choice {
     pub(super) parts: Vec<&'static Part>,
@@ -182,21 +185,25 @@ impl Plan {
             Tests::Matching(wanted) => wanted,
             Tests::Named(name) => {
                 let among = filter(&self.parts).unwrap_or_else(|| "all()".to_owned());
-                return with_clusters(|| phases.nextest("tests", &format!("({among}) & test(~{name})")));
+                return with_clusters(|| phases.nextest("tests", &format!("({among}) & test(~{name})"), &[]));
             }
         };
         let (clusters, others): (Vec<_>, Vec<_>) =
             self.parts.iter().partition(|part| part.kind == Kind::Cluster);
         if let Some(all) = filter(&others) {
             if self.has_nextest {
-                phases.nextest("tests without a cluster", &format!("({all}) & ({wanted})"))?;
+                phases.nextest(
+                    "tests without a cluster",
+                    &format!("({all}) & ({wanted})"),
+                    WITHOUT_CLUSTERS,
+                )?;
             } else {
                 phases.phase("tests without a cluster", || self.without_nextest())?;
             }
         }
         // These come last and alone: on full processors, clusters miss their own time limits.
         let Some(all) = filter(&clusters) else { return Ok(()) };
-        with_clusters(|| phases.nextest("tests with clusters", &all))
+        with_clusters(|| phases.nextest("tests with clusters", &all, &[]))
     }
 
     /// Only nextest can choose among all tests. Without the features, cargo builds just those that need no more than openssl.
@@ -204,7 +211,7 @@ impl Plan {
         let mut cargo = command::cargo();
         cargo.args(["test", "--workspace", "--tests", "--quiet", "--no-fail-fast"]);
         if !self.groups().contains(&Group::Openssl) {
-            cargo.args(["--", "--skip", "tests::chains::", "--skip", "tests::keys::"]);
+            cargo.args(["--", "--skip", "tls::tests::chains::", "--skip", "tls::tests::keys::"]);
         }
         command::run(&mut cargo)
     }

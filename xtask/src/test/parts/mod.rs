@@ -147,8 +147,8 @@ pub(super) const PARTS: &[Part] = &[
         work: Work::Check(Stage::BesideTests, || kernels::run(&kernels::Args::all())),
     },
     Part {
-        name: "failovers",
-        what: "failovers on labs, beside independent clients",
+        name: "failover",
+        what: "one failover on a lab, beside an independent client",
         kind: Kind::Cluster,
         weight: Weight::Usual,
         guards: Guards::Paths(&[
@@ -160,8 +160,24 @@ pub(super) const PARTS: &[Part] = &[
             "policies/scenarios",
         ]),
         needs: &[Privileges, TOOLS, Installed(Group::Demo)],
+        work: Work::Tests("binary(cluster) & test(/^(scenario::by_tcp|lab::life::|second_try::)/)"),
+    },
+    Part {
+        name: "failovers",
+        what: "further failovers on labs, beside independent clients",
+        kind: Kind::Cluster,
+        weight: Weight::Heavy,
+        guards: Guards::Paths(&[
+            "probe-user/crates/postgres",
+            "probe-user/crates/history",
+            "probe-user/crates/check/src/verdict",
+            "probe-user/crates/lab",
+            "probe-user/tests/cluster",
+            "policies/scenarios",
+        ]),
+        needs: &[Privileges, TOOLS, Installed(Group::Demo)],
         work: Work::Tests(
-            "binary(cluster) & test(/^(scenario|clients|lab::life|second_try)::|^deployed::the_cuts_of_the_readme/)",
+            "binary(cluster) & test(/^(scenario|clients)::|^deployed::the_cuts_of_the_readme/)",
         ),
     },
     Part {
@@ -444,6 +460,23 @@ pub(super) const PARTS: &[Part] = &[
         work: Work::Tests("binary(kernel) & test(/^bench::/)"),
     },
     Part {
+        name: "stress",
+        what: "random kills, swaps under load, generated policies, and a secret in each verb",
+        kind: Kind::Kernel,
+        weight: Weight::Heavy,
+        guards: Guards::Paths(&[
+            "probe-ebpf",
+            "probe-user/crates/cut",
+            "probe-user/crates/spec",
+            "probe-user/src/cli",
+            "probe-user/tests/kernel",
+        ]),
+        needs: &[Privileges, TOOLS, Installed(Group::Kernel), Installed(Group::Bpftool)],
+        work: Work::Tests(
+            "binary(kernel) & test(/^(left_behind::nothing_is|datapath::(atomic|wire)::|secrets::no_verb)/)",
+        ),
+    },
+    Part {
         name: "left-behind",
         what: "what netsplit leaves in the kernel",
         kind: Kind::Kernel,
@@ -456,7 +489,7 @@ pub(super) const PARTS: &[Part] = &[
         name: "real-clients",
         what: "psql, psycopg and curl under faults",
         kind: Kind::Kernel,
-        weight: Weight::Usual,
+        weight: Weight::Heavy,
         guards: CLIENT,
         needs: &[
             Privileges,
@@ -551,7 +584,7 @@ pub(super) const PARTS: &[Part] = &[
 
 /// The tests that `--quick` leaves out of its parts.
 pub(super) const LONG: &str = "package(netsplit-fuzz) | package(probe-user) & test(/^manual::/) | \
-    test(/^datapath::(atomic|wire|verdicts::the_loaded)|^cut::.*(a_look_at|apply_and_status)|planted_faults/)";
+    test(/^datapath::verdicts::the_loaded|^cut::.*(a_look_at|apply_and_status)|planted_faults/)";
 
 /// Returns nextest's filter for the tests of some parts, or `None` if they have no tests.
 pub(super) fn filter(chosen: &[&Part]) -> Option<String> {

@@ -8,7 +8,7 @@ use netsplit_spec::document::Rejected;
 /// What has failed and why, with the fix if netsplit knows one. `unwrap` and `?` in a test print it as text.
 ///
 /// ```
-/// let error = crate::Policy::parse("[[rule]]\nnode = 'local'\naction = 'dorp'").unwrap_err().to_string();
+/// let error = netsplit_kit::Policy::parse("[[rule]]\nnode = 'local'\naction = 'dorp'").unwrap_err().to_string();
 /// assert!(error.contains("line 3") && error.contains("drop"), "{error}");
 /// ```
 #[non_exhaustive]

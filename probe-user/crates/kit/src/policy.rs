@@ -42,7 +42,7 @@ impl Policy {
     /// Reads a policy from a text. The error lists every mistake.
     ///
     /// ```
-    /// let slow_database = crate::Policy::parse(
+    /// let slow_database = netsplit_kit::Policy::parse(
     ///     r#"
     ///     [[rule]]
     ///     node       = "local"
@@ -52,7 +52,7 @@ impl Policy {
     ///     delay      = "200ms"
     ///     "#,
     /// )?;
-    /// # Ok::<(), crate::Error>(())
+    /// # Ok::<(), netsplit_kit::Error>(())
     /// ```
     pub fn parse(text: &str) -> Result<Self, Error> {
         Self::named("the policy", text)
@@ -63,7 +63,7 @@ impl Policy {
     /// ```
     /// let file = std::env::temp_dir().join(format!("refuse-redis-{}.toml", std::process::id()));
     /// std::fs::write(&file, "rule = [{ node = 'local', ports = [6379], action = 'reject' }]")?;
-    /// let policy = crate::Policy::load(&file)?;
+    /// let policy = netsplit_kit::Policy::load(&file)?;
     /// # std::fs::remove_file(file)?;
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
@@ -80,10 +80,10 @@ impl Policy {
     /// Chooses the place to cut on this machine: `netns:NAME` or `container:NAME`. The default is the caller's own network namespace.
     ///
     /// ```
-    /// let policy = crate::Policy::parse("rule = [{ node = 'local', ports = [5432], action = 'drop' }]")?;
+    /// let policy = netsplit_kit::Policy::parse("rule = [{ node = 'local', ports = [5432], action = 'drop' }]")?;
     /// let in_container = policy.clone().on("container:db")?;
     /// assert!(policy.on("ssh:db1").is_err());
-    /// # Ok::<(), crate::Error>(())
+    /// # Ok::<(), netsplit_kit::Error>(())
     /// ```
     pub fn on(self, place: &str) -> Result<Self, Error> {
         let target = place.parse::<Target>().map_err(|why| Error(why.to_string()))?;
@@ -100,9 +100,9 @@ impl Policy {
     ///
     /// ```
     /// # use std::time::Duration;
-    /// let policy = crate::Policy::parse("rule = [{ node = 'local', ports = [5432], action = 'drop' }]")?;
+    /// let policy = netsplit_kit::Policy::parse("rule = [{ node = 'local', ports = [5432], action = 'drop' }]")?;
     /// let brief = policy.lease(Duration::from_secs(30));
-    /// # Ok::<(), crate::Error>(())
+    /// # Ok::<(), netsplit_kit::Error>(())
     /// ```
     #[must_use]
     pub fn lease(self, lease: Duration) -> Self {

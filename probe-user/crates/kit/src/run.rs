@@ -15,7 +15,7 @@ use netsplit_run::rebuild::rebuild;
 /// let run = Run::open(directory)?;
 /// assert!(run.passed(), "{:?}", run.reason());
 /// assert!(matches!(run.outage(), Figure::Measured(seconds) if seconds < 35.0));
-/// # Ok::<(), crate::Error>(())
+/// # Ok::<(), netsplit_kit::Error>(())
 /// ```
 #[derive(Clone, Debug)]
 #[non_exhaustive]

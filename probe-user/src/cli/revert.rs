@@ -127,7 +127,7 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
                 tell(&parts);
                 ended.insert(id.clone());
             }
-            Err(error) if error.reason == RefusalReason::NoSuchCut => {
+            Err(error) if error.reason == RefusalReason::NoSuchCut || has_expired(id, &known) => {
                 for cut in known.iter().filter(|cut| cut.id == *id) {
                     say(&format!(
                         "{id} on {}: had already ended, {} hit",
@@ -155,9 +155,14 @@ fn revert(args: &Args, agent: &dyn Agent, places: &[Target]) -> Result<Ended, Re
     }
     if !args.all {
         // Only `--all` speaks of the cuts of other hosts.
-        others = others.map(|_| OtherHosts::default());
+        failed.extend(others.err());
+        others = Ok(OtherHosts::default());
     }
     joined(failed).map_or(Ok(Ended { cuts: ended, unlisted: false, others }), Err)
+}
+
+fn has_expired(id: &CutId, known: &[CutStatus]) -> bool {
+    known.iter().any(|part| part.id == *id && part.expired)
 }
 
 /// Removes everything from one host, and undoes there what the actions of abandoned runs have left behind. If one fails, still does the other.

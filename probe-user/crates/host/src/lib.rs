@@ -57,8 +57,8 @@ pub use patroni::PATRONICTL_CONFIG;
 pub(crate) use patroni::PatroniProcess;
 pub use patroni_config::{ConfigError, PatroniConfig};
 pub use privilege::{
-    POD_PRIVILEGE_FIX, PRIVILEGE_FIX, can_enter_namespaces, drop_unneeded_capabilities, is_in_user_namespace,
-    missing_capabilities, missing_for_ebpf, privilege_fix,
+    POD_PRIVILEGE_FIX, PRIVILEGE_FIX, can_enter_all_namespaces, drop_unneeded_capabilities,
+    is_in_user_namespace, missing_capabilities, missing_for_ebpf, privilege_fix,
 };
 pub use proc_files::{
     THIS_THREAD, ephemeral_ports, file_locks, ip_sockets, open_file, open_files, read_proc,

@@ -32,9 +32,9 @@ pub fn missing_capabilities() -> Vec<&'static str> {
     if effective.contains(CapabilitySet::NET_ADMIN) { Vec::new() } else { missing_from(effective) }
 }
 
-/// Returns whether this thread can enter other network namespaces.
-pub fn can_enter_namespaces() -> bool {
-    effective().contains(CapabilitySet::SYS_ADMIN)
+/// Returns whether this thread can find and enter the network namespaces of all users.
+pub fn can_enter_all_namespaces() -> bool {
+    effective().contains(CapabilitySet::SYS_ADMIN | CapabilitySet::SYS_PTRACE)
 }
 
 /// Returns the capabilities that this thread lacks to cut by eBPF, and to see all cuts of the machine.

@@ -214,19 +214,24 @@ fn a_revert_that_cannot_read_one_node_of_its_cut_is_unknown() {
 
 #[test]
 fn a_revert_that_cannot_enter_one_node_of_its_cut_is_unknown() {
-    let pair = Pair::new();
-    let id = cut_both(&pair, "nft");
-    let mut limited = std::process::Command::new("ip");
-    limited.args([
-        "netns",
-        "exec",
-        &pair.node,
-        "setpriv",
-        "--bounding-set=-sys_admin",
-        "--inh-caps=-sys_admin",
-    ]);
-    limited.arg(netsplit_command().get_program()).args(["revert", &id]);
-    output_of(&mut limited).assert_ends(3, "has ended on a, but it may still be in force");
+    for is_by_places in [false, true] {
+        let pair = Pair::new();
+        let id = cut_both(&pair, "nft");
+        let mut limited = std::process::Command::new("ip");
+        limited.args([
+            "netns",
+            "exec",
+            &pair.node,
+            "setpriv",
+            "--bounding-set=-sys_admin",
+            "--inh-caps=-sys_admin",
+        ]);
+        limited.arg(netsplit_command().get_program()).args(["revert", &id]);
+        if is_by_places {
+            limited.args(["--on", &format!("{},{}", pair.node_target(), pair.peer_target())]);
+        }
+        output_of(&mut limited).assert_ends(3, "may still be in force");
+    }
 }
 
 /// Cuts the node `a` from its peer `b`, on both of them. Returns the cut's id.

@@ -173,6 +173,8 @@ pub(super) const PARTS: &[Part] = &[
             "probe-user/crates/check/src/verdict",
             "probe-user/crates/lab",
             "probe-user/tests/cluster",
+            "probe-user/crates/run/src/runner",
+            "policies/cuts",
             "policies/scenarios",
         ]),
         needs: &[Privileges, TOOLS, Installed(Group::Demo)],

@@ -7,7 +7,7 @@ use crate::backend::{
     CutError, CutNamespace, ENFORCERS, Enforcer, Held, NamespaceLock, RevertScope, check_ebpf_privilege,
     check_privilege, history,
 };
-use netsplit_host::can_enter_namespaces;
+use netsplit_host::{can_enter_all_namespaces, missing_for_ebpf};
 use netsplit_protocol::{
     agent::Removed,
     cut::{Cut, CutId, CutStatus},
@@ -82,8 +82,8 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
     }
     if ended.is_empty() {
         unread = unread_elsewhere;
-    } else if !can_enter_namespaces() && nodes.is_some_and(|nodes| ended.len() < nodes) {
-        unread = unread.or(Some(CutError::Privilege(vec!["CAP_SYS_ADMIN"])));
+    } else if !can_enter_all_namespaces() && nodes.is_some_and(|nodes| ended.len() < nodes) {
+        unread = unread.or(Some(CutError::Privilege(missing_for_ebpf())));
     }
     match (failed, unread) {
         (Some(error), _) => Err(error),
@@ -91,6 +91,8 @@ fn revert_within(id: &CutId, targets: Option<&[Target]>) -> Result<Vec<CutStatus
         (None, None) if ended.is_empty() && !could_miss_own_cuts() => Err(CutError::NoSuchCut(id.clone())),
         // The cut may be where this process cannot look.
         (None, None) if ended.is_empty() => check_ebpf_privilege().and(Err(CutError::NoSuchCut(id.clone()))),
+        // All nodes have the same lease.
+        (None, Some(_)) if ended.iter().all(|part| part.expired) => Ok(ended),
         (None, Some(error)) if nodes != Some(ended.len()) => {
             Err(CutError::PartlyReverted { cut: id.clone(), ended, source: Box::new(error) })
         }

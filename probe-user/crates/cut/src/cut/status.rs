@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Once};
 
 use super::{hidden::with_hidden_rules, revert::busy, with_names_checked};
 use crate::backend::{CutError, ENFORCERS, Enforcer, HostId, check_privilege, history};
-use netsplit_host::{missing_for_ebpf, within};
+use netsplit_host::{NamespaceError, missing_for_ebpf, within};
 use netsplit_protocol::{
     agent::OtherHosts,
     cut::{CutId, CutStatus},
@@ -61,7 +61,9 @@ pub fn other_hosts(places: &[Target]) -> Result<OtherHosts, CutError> {
     for enforcer in ENFORCERS {
         others.extend(enforcer.unlisted_hosts()?);
     }
-    let has_unreadable_cuts = ENFORCERS.into_iter().any(|enforcer| has_unreadable_cuts(enforcer, places));
+    let is_closed = |place| matches!(within(place, || ()), Err(NamespaceError::Enter { .. }));
+    let has_unreadable_cuts = places.iter().any(is_closed)
+        || ENFORCERS.into_iter().any(|enforcer| has_unreadable_cuts(enforcer, places));
     Ok(OtherHosts { has_unreadable_cuts, ..named(others) })
 }
 

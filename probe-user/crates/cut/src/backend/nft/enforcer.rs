@@ -485,8 +485,10 @@ impl CutNamespace for NftNamespace {
     fn holds(&self, id: &CutId) -> Result<Option<Held>, CutError> {
         let known = inside(&self.file, || read_if_here(id))?.unwrap_or_default();
         let Some(record) = known.records.iter().find(|record| record.cut.id == *id) else {
-            // The tables were read because they have a counter of this cut. So a journal that cannot be read may be its own.
-            return known.whole().map(|_| None).map_err(at(&target_of(&self.file)));
+            if known.sets.iter().any(|(_, name)| *name == script::journal(id)) {
+                known.whole().map_err(at(&target_of(&self.file)))?;
+            }
+            return Ok(None);
         };
         let is_last = record.last.is_some() && record.last == namespace_id(&self.file);
         Ok(Some(Held { nodes: record.cut.nodes, is_last }))

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{path::Path, time::Duration};
+use std::{fs, os::unix::fs::MetadataExt, time::Duration};
 
 use super::{
     Cutting,
@@ -269,9 +269,12 @@ impl<'r> Rehearsal<'r> {
 /// Looks for a program on this machine, where the step `run` starts it.
 fn find(program: &str) -> Result<(), String> {
     // A dry run needs no root, and only root may be able to run the file.
-    if programs::find(program).is_some() || program.contains('/') && Path::new(program).exists() {
+    let can_be_run = fs::metadata(program).is_ok_and(|file| file.is_file() && file.mode() & 0o111 != 0);
+    if programs::find(program).is_some() || program.contains('/') && can_be_run {
         Ok(())
     } else {
-        Err(format!("this machine has no program `{program}`; install it, or write its path"))
+        Err(format!(
+            "this machine has no program `{program}`; install it, make it executable, or write its path"
+        ))
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! A module uses only those that stand before it here, also through the names that this file exports:
 //!
-//! 1. Single facts: `zero`, `marks`, `operations`, `spans`, `overlap`, `rules`, `transition`, `patroni`, `group_names`.
+//! 1. Single facts: `zero`, `harm`, `marks`, `operations`, `spans`, `overlap`, `rules`, `transition`, `patroni`, `group_names`.
 //! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
 //! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `acknowledged`, `primaries`, `holders`.
 //! 4. The whole run: `transitions`, `history`.
@@ -21,6 +21,7 @@ mod fencing;
 mod figures;
 mod group_names;
 mod groups;
+mod harm;
 mod health;
 mod history;
 mod holders;
@@ -58,6 +59,7 @@ pub use figures::{
 };
 pub use group_names::named_by_group;
 pub use groups::{Group, by_group, in_any_group, leaders_of_groups, role_in_groups, transitions_of_all};
+pub use harm::Harm;
 pub use health::{Checkup, Health, Hopeless, health, lacks_for_a_fault, lacks_now};
 pub use history::{ClientHistory, History, RoleHistory, blind_spots, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
@@ -81,9 +83,7 @@ pub use {
     copies::nodes_behind,
     dependents::outside_standbys,
     fencing::{Fencing, FencingReport, fencing_reports, fencings},
-    figures::{
-        ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, Severity, WritesAtRisk,
-    },
+    figures::{ApplicationResult, EarlyExit, FigureKind, FigureRow, FigureUnit, PlaceResult, WritesAtRisk},
     health::{ClusterLack, WorkInWords, replays},
     history::{
         ActionDone, ApplicationHistory, CutByHand, Intervention, LONGEST_PROOF, Layout, LinksCut, OutageEnd,

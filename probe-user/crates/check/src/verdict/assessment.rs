@@ -5,7 +5,7 @@ use super::{
     figures::InWords,
     reason::{self, Reason},
 };
-use netsplit_history::{Accepted, FigureKind, Figures, Severity, Warning};
+use netsplit_history::{Accepted, FigureKind, Figures, Harm, Warning};
 use netsplit_protocol::events::LeftBehind;
 
 /// Something that has to be acceptable for a run to pass.
@@ -18,10 +18,10 @@ pub enum Criterion<'r> {
 }
 
 impl Criterion<'_> {
-    pub fn severity(&self) -> Severity {
+    pub fn harm(&self) -> Harm {
         match self {
-            Self::Figure(row) => row.kind.row().severity,
-            Self::FaultLasted | Self::Recovery | Self::NothingLeftBehind => Severity::NoRecovery,
+            Self::Figure(row) => row.kind.row().harm,
+            Self::FaultLasted | Self::Recovery | Self::NothingLeftBehind => Harm::NoRecovery,
         }
     }
 }
@@ -96,11 +96,9 @@ impl RunResult {
     pub fn harm(&self) -> Vec<Criterion<'_>> {
         let mut broken = self.assessment().judged(Accepted::No);
         if !self.is_valid() {
-            broken.retain(|criterion| {
-                matches!(criterion.severity(), Severity::WrongData | Severity::SplitBrain)
-            });
+            broken.retain(|criterion| matches!(criterion.harm(), Harm::WrongData | Harm::SplitBrain));
         }
-        broken.sort_by_key(Criterion::severity);
+        broken.sort_by_key(Criterion::harm);
         broken
     }
 

@@ -138,8 +138,8 @@ pub fn harms(figures: &Figures) -> Vec<&'static str> {
     let has_lost_elsewhere = figures.uncounted.iter().any(|met| met.lost_writes > 0);
     let each = all_rows(figures).filter_map(|row| match row.kind {
         FigureKind::Unreplicated if are_lost_instead(figures) => None,
-        _ if row.shows_harm() => row.kind.row().harm,
-        FigureKind::LostWrites if has_lost_elsewhere => row.kind.row().harm,
+        _ if row.shows_harm() => row.kind.row().harm_name,
+        FigureKind::LostWrites if has_lost_elsewhere => row.kind.row().harm_name,
         FigureKind::LostWrites if lost_elsewhere(figures).is_some() => {
             Some("rows that were read and then vanished")
         }

@@ -35,7 +35,7 @@ pub use speed::{Speed, Speeds};
 pub use stale::stale_reads;
 pub use standbys::WritesAtRisk;
 pub use stranded::PlaceResult;
-pub use table::{FigureKind, FigureRow, FigureUnit, Severity};
+pub use table::{FigureKind, FigureRow, FigureUnit};
 pub use waits::longest_wait;
 
 use schemars::JsonSchema;

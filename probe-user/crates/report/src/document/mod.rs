@@ -20,7 +20,7 @@ mod text;
 use maud::Html;
 
 use crate::Tone;
-use netsplit_history::Severity;
+use netsplit_history::Harm;
 pub(crate) use table::{Cell, Column, Table};
 pub(crate) use text::{Link, Text};
 
@@ -194,9 +194,9 @@ pub(crate) struct Tile {
 /// How much a figure matters, the most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Weight {
-    BreaksItsLimit(Severity),
-    Undecided(Severity),
-    Harm(Severity),
+    BreaksItsLimit(Harm),
+    Undecided(Harm),
+    Harm(Harm),
     /// RTO, RPO and split brain, if they show no harm.
     Main,
     Further,

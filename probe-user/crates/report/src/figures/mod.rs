@@ -36,11 +36,11 @@ fn is_unjudged(row: &InWords<'_>) -> bool {
 }
 
 fn weight(row: &InWords<'_>) -> Weight {
-    let severity = row.kind.row().severity;
+    let harm = row.kind.row().harm;
     match (row.figure.accepted, row.kind) {
-        (Accepted::No, _) => Weight::BreaksItsLimit(severity),
-        (Accepted::Unknown, _) => Weight::Undecided(severity),
-        _ if is_noticed(row) => Weight::Harm(severity),
+        (Accepted::No, _) => Weight::BreaksItsLimit(harm),
+        (Accepted::Unknown, _) => Weight::Undecided(harm),
+        _ if is_noticed(row) => Weight::Harm(harm),
         (_, kind) if FigureKind::MAIN.contains(&kind) => Weight::Main,
         _ => Weight::Further,
     }

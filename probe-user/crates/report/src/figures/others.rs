@@ -7,7 +7,7 @@ use crate::{
 };
 use netsplit_base::clock::in_seconds;
 use netsplit_check::verdict::figures::{InWords, lost_elsewhere, waited_longer};
-use netsplit_history::{FigureKind, Figures, Severity, WRITE_PAUSE};
+use netsplit_history::{FigureKind, Figures, Harm, WRITE_PAUSE};
 
 const LOST_BY_OTHERS: &str = "Lost by other clients";
 
@@ -48,14 +48,14 @@ pub(super) fn of_losses(figures: &Figures, note: String) -> Tile {
         lost => (LOST_BY_OTHERS, lost.to_string()),
     };
     Tile {
-        weight: Weight::Harm(Severity::WrongData),
+        weight: Weight::Harm(Harm::WrongData),
         is_lost_by_others: lost_writes(figures) > 0,
         ..amber(name, "not in the RPO", number, note)
     }
 }
 
 fn amber(name: &str, term: &'static str, value: String, note: String) -> Tile {
-    let (name, weight) = (name.to_owned(), Weight::Harm(Severity::PartialOutage));
+    let (name, weight) = (name.to_owned(), Weight::Harm(Harm::PartialOutage));
     Tile {
         name,
         term,
@@ -80,7 +80,7 @@ impl Tile {
             if others.is_lost_by_others {
                 "Lost by applications".clone_into(&mut self.name);
                 // A reader must not take the other number for the RPO.
-                self.weight = self.weight.min(Weight::Harm(Severity::StaleReads));
+                self.weight = self.weight.min(Weight::Harm(Harm::StaleReads));
             }
             self.remove_green();
             return Some(others);

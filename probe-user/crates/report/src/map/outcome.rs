@@ -2,7 +2,7 @@
 
 use crate::page::shortened;
 use netsplit_check::verdict::figures::all_rows;
-use netsplit_history::{Accepted, Figure, FigureKind, Figures, Severity, WRITE_PAUSE};
+use netsplit_history::{Accepted, Figure, FigureKind, Figures, Harm, WRITE_PAUSE};
 use netsplit_run::map::{MapHarm, MapTrial, Outcome, lost_writes};
 
 /// Returns what one run showed, or why it shows nothing.
@@ -81,10 +81,8 @@ fn useless_standbys(figures: &Figures) -> Vec<String> {
 }
 
 fn wrong_data(figures: &Figures) -> Vec<String> {
-    let (lost, rows) = (
-        lost_writes(figures),
-        all_rows(figures).filter(|row| row.kind.row().severity == Severity::WrongData),
-    );
+    let (lost, rows) =
+        (lost_writes(figures), all_rows(figures).filter(|row| row.kind.row().harm == Harm::WrongData));
     let each = rows.filter_map(|row| match row.kind {
         FigureKind::LostWrites if lost > 1.5 => Some(format!("{}{lost:.0} WRITES LOST", bound(row.figure))),
         FigureKind::LostWrites if lost > 0.0 => Some(format!("{}1 WRITE LOST", bound(row.figure))),
@@ -99,7 +97,7 @@ fn wrong_data(figures: &Figures) -> Vec<String> {
 pub(super) fn is_only_slow(figures: &Figures) -> bool {
     let broken = figures
         .all()
-        .filter(|(kind, figure)| kind.row().severity == Severity::Outage && figure.accepted == Accepted::No);
+        .filter(|(kind, figure)| kind.row().harm == Harm::Outage && figure.accepted == Accepted::No);
     broken.map(|(kind, _)| kind).eq([FigureKind::Latency])
 }
 

@@ -13,7 +13,7 @@ use crate::{
     verdict::needed_help,
 };
 use netsplit_check::verdict::figures::{InWords, all_rows, rows};
-use netsplit_history::{Accepted, FigureKind, Figures, Severity};
+use netsplit_history::{Accepted, FigureKind, Figures, Harm};
 use netsplit_run::{
     map::lost_writes,
     suite::{ScenarioRecord, SuiteVerdict},
@@ -54,7 +54,7 @@ impl Mark {
 
     fn is_in(self, figures: &Figures) -> bool {
         let mut harmful = all_rows(figures).filter(InWords::shows_harm).map(|row| row.kind);
-        let is_split = |kind: FigureKind| kind.row().severity == Severity::SplitBrain;
+        let is_split = |kind: FigureKind| kind.row().harm == Harm::SplitBrain;
         match self {
             Self::LostWrites => lost_writes(figures) > 0.0,
             Self::SplitBrain => harmful.any(is_split),

@@ -63,7 +63,7 @@ fn effects(figures: &Figures) -> Vec<InWords<'_>> {
     } else {
         rows.retain(|row| if row.kind == FigureKind::LostWrites { is_a_loss(row) } else { is_noticed(row) });
     }
-    rows.sort_by_key(|row| (row.figure.accepted != Accepted::No, row.kind.row().severity));
+    rows.sort_by_key(|row| (row.figure.accepted != Accepted::No, row.kind.row().harm));
     rows.truncate(MOST_CLAUSES);
     rows
 }
@@ -144,8 +144,9 @@ fn harm_kind(figure: FigureKind) -> Option<HarmKind> {
 
 /// Returns `None` if the verdict rests on more than these effects. It then needs a sentence of its own.
 fn verdict_as_a_clause(result: &RunResult, effects: &[InWords<'_>]) -> Option<&'static str> {
-    let are_named =
-        |harms: &[&str]| harms.iter().all(|harm| effects.iter().any(|row| row.kind.row().harm == Some(harm)));
+    let are_named = |harms: &[&str]| {
+        harms.iter().all(|harm| effects.iter().any(|row| row.kind.row().harm_name == Some(harm)))
+    };
     let is_named = |criterion: &Criterion<'_>| match criterion {
         Criterion::Figure(broken) => effects.iter().any(|row| row.kind == broken.kind),
         other => matches!(other, Criterion::Recovery),

@@ -3,7 +3,7 @@
 use crate::text::capitalised;
 use netsplit_base::clock::in_seconds;
 use netsplit_check::verdict::{Criterion, RunResult, RunVerdict, StepDoes, figures::rows};
-use netsplit_history::{Accepted, Figures, OutageEnd, Severity, TransitionKind};
+use netsplit_history::{Accepted, Figures, Harm, OutageEnd, TransitionKind};
 
 /// Returns for how many seconds the run's cut lasted, if it had one cut and no action.
 fn length_s(result: &RunResult) -> Option<f64> {
@@ -18,7 +18,7 @@ fn length_s(result: &RunResult) -> Option<f64> {
 pub(crate) fn is_ended_too_early(result: &RunResult) -> bool {
     let is_about_the_outage = |criterion: &Criterion<'_>| {
         matches!(criterion, Criterion::Figure(_))
-            && matches!(criterion.severity(), Severity::Outage | Severity::PartialOutage)
+            && matches!(criterion.harm(), Harm::Outage | Harm::PartialOutage)
     };
     let outage = &result.figures.outage;
     result.verdict == RunVerdict::Unknown

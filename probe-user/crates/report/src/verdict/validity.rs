@@ -1,7 +1,7 @@
 //! Whether the numbers of a run are results, and the harm that counts even if they are not.
 
 use netsplit_check::verdict::{RunResult, RunVerdict, figures::all_rows};
-use netsplit_history::{Accepted, FigureKind, Figures, Metrics, Severity, ZeroFrom};
+use netsplit_history::{Accepted, FigureKind, Figures, Harm, Metrics, ZeroFrom};
 use netsplit_run::suite::{RunRecord, SuiteVerdict};
 use netsplit_spec::document::in_a_row;
 
@@ -39,7 +39,7 @@ fn is_cut_short(result: &RunResult) -> bool {
 
 /// Returns whether a figure is about wrong data or a split brain.
 pub(crate) fn is_grave(kind: FigureKind) -> bool {
-    matches!(kind.row().severity, Severity::WrongData | Severity::SplitBrain)
+    matches!(kind.row().harm, Harm::WrongData | Harm::SplitBrain)
 }
 
 /// Names the wrong data and the split brains of a run. A fault that was not as written is no excuse for those.
@@ -49,7 +49,7 @@ pub(crate) fn grave_harms(figures: &Figures) -> Vec<&'static str> {
     let mut harms = Vec::new();
     for row in all_rows(figures) {
         if is_grave(row.kind) && (row.shows_harm() || row.is_about_lost_writes() && has_lost_elsewhere) {
-            harms.extend(row.kind.row().harm);
+            harms.extend(row.kind.row().harm_name);
         } else if row.is_about_lost_writes() && has_vanished_rows {
             harms.push("rows that were read and then vanished");
         }

@@ -141,6 +141,6 @@ impl Measure {
     }
 
     pub(super) fn is_harm(&self) -> bool {
-        self.kind().row().harm.is_some()
+        self.kind().row().harm_name.is_some()
     }
 }

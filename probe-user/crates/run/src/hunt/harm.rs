@@ -11,15 +11,14 @@ use super::{
 };
 use netsplit_check::verdict::{Criterion, RunResult, StepDoes, figures::compare};
 use netsplit_history::{
-    FigureKind, Group, Outage, Severity, View, before, by_group, in_order, metrics, outages, two_primaries,
-    zero,
+    FigureKind, Group, Harm, Outage, View, before, by_group, in_order, metrics, outages, two_primaries, zero,
 };
 use netsplit_protocol::events::Event;
 use netsplit_spec::{accept::TimeLimit, cluster::Inventory};
 
 /// The worst harm that a run did to the cluster. Runs with the same kind and the same story are one find.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
-pub struct Harm {
+pub struct WorstHarm {
     /// The kind of harm.
     pub kind: HarmKind,
     /// How the harm happened, without the names of nodes.
@@ -52,21 +51,19 @@ impl fmt::Display for HarmKind {
     }
 }
 
-impl fmt::Display for Harm {
+impl fmt::Display for WorstHarm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.story)
     }
 }
 
 impl HarmKind {
-    pub(super) fn nearest(severity: Severity) -> Self {
+    pub(super) fn nearest(severity: Harm) -> Self {
         match severity {
-            Severity::WrongData => Self::LostWrites,
-            Severity::NoRecovery => Self::NotHealthy,
-            Severity::SplitBrain => Self::SplitBrain,
-            Severity::Outage | Severity::PartialOutage | Severity::Unreplicated | Severity::StaleReads => {
-                Self::Outage
-            }
+            Harm::WrongData => Self::LostWrites,
+            Harm::NoRecovery => Self::NotHealthy,
+            Harm::SplitBrain => Self::SplitBrain,
+            Harm::Outage | Harm::PartialOutage | Harm::Unreplicated | Harm::StaleReads => Self::Outage,
         }
     }
 }
@@ -74,7 +71,7 @@ impl HarmKind {
 /// A story that only stored hunts have. They group their runs by their stories, so this text cannot change.
 const LOST_ELSEWHERE: &str = "Acknowledged writes are gone, but only those of clients that do not count";
 
-impl Harm {
+impl WorstHarm {
     /// Returns the story for people.
     pub fn in_words(&self) -> &str {
         if self.story == LOST_ELSEWHERE {
@@ -88,7 +85,7 @@ impl Harm {
     pub(super) fn of(result: &RunResult, events: &[Event], cluster: &Inventory) -> Option<Self> {
         let (groups, hunted) = (by_group(events), hunted(cluster.system_facts().as_ref()));
         let worst = result.harm().first().map(|broken| Self {
-            kind: HarmKind::nearest(broken.severity()),
+            kind: HarmKind::nearest(broken.harm()),
             story: story(broken, result, &groups, &*hunted),
         });
         if !result.is_valid() || worst.as_ref().is_some_and(|harm| harm.kind == HarmKind::LostWrites) {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Harm, Recipe};
+use super::{Recipe, WorstHarm};
 use crate::{
     folder::ResultKind,
     journal::{self, JournalError},
@@ -77,7 +77,7 @@ pub struct Trial {
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 pub struct TrialOutcome {
     /// The worst harm that the run did. `null` if it did no harm.
-    pub harm: Option<Harm>,
+    pub harm: Option<WorstHarm>,
     /// The three figures of the run.
     pub figures: Figures,
     /// The time in seconds that the steps of the run took. The cluster itself needs this time.
@@ -92,7 +92,7 @@ impl Trial {
         format!("{:04}", self.number)
     }
 
-    pub fn harm(&self) -> Option<&Harm> {
+    pub fn harm(&self) -> Option<&WorstHarm> {
         self.outcome.as_ref()?.harm.as_ref()
     }
 }

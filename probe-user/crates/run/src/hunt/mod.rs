@@ -1,6 +1,6 @@
 //! A hunt: many short runs that look for the cuts that hurt a cluster most.
 //!
-//! [`Search`] chooses a [`Recipe`], a run tries it, and [`Harm`] describes the result. The hunt runs a harmful recipe again, and shrinks it
+//! [`Search`] chooses a [`Recipe`], a run tries it, and [`WorstHarm`] describes the result. The hunt runs a harmful recipe again, and shrinks it
 //! as long as it does the same harm. Everything except the runs themselves is a function of the journal.
 
 mod described;
@@ -16,7 +16,7 @@ mod search;
 pub(crate) mod system;
 
 pub use described::{ServerAction, ServerVerb};
-pub use harm::{Harm, HarmKind};
+pub use harm::{HarmKind, WorstHarm};
 pub use journal::{HuntJournalEntry, HuntSettings, JOURNAL, Trial, TrialOutcome, read_journal};
 pub use recipe::{
     CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait,

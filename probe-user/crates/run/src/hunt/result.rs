@@ -7,8 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Disruption, Harm, HarmKind, HarmTrials, HuntJournalEntry, HuntSettings, RecipeCut, Trial, TrialOutcome,
-    finds,
+    Disruption, HarmKind, HarmTrials, HuntJournalEntry, HuntSettings, RecipeCut, Trial, TrialOutcome,
+    WorstHarm, finds,
     journal::{first_revision, tried},
     scenario::FindFacts,
     system::hunted,
@@ -66,7 +66,7 @@ pub struct Find {
     /// The smallest recipe that did this harm, in words.
     pub title: String,
     /// The harm that the recipe does to the cluster.
-    pub harm: Harm,
+    pub harm: WorstHarm,
     /// The number of runs of the smallest recipe that did this harm.
     pub did: usize,
     /// The number of runs of the smallest recipe.
@@ -134,7 +134,7 @@ impl HuntResult {
     /// Returns what the hunt says of the cluster. It has no answer without a run, or beside a run that netsplit could not make or judge.
     pub fn consequence(&self) -> Consequence {
         if !self.finds.is_empty() {
-            Consequence::Harm
+            Consequence::WorstHarm
         } else if self.runs == 0 || self.errors > 0 {
             Consequence::Unknown
         } else {
@@ -189,9 +189,9 @@ fn median_pause_s(outcomes: &[&TrialOutcome]) -> Option<f64> {
 /// Returns the worst broken figure of a kind of harm.
 fn broken(figures: &Figures, harm: HarmKind) -> Option<(FigureKind, &Figure)> {
     let all = figures.all().filter(|(kind, figure)| {
-        figure.accepted == Accepted::No && HarmKind::nearest(kind.row().severity) == harm
+        figure.accepted == Accepted::No && HarmKind::nearest(kind.row().harm) == harm
     });
-    all.min_by_key(|(kind, _)| kind.row().severity)
+    all.min_by_key(|(kind, _)| kind.row().harm)
 }
 
 /// Describes the find with this number, from 1. `on` is the environment of the runs.
@@ -298,7 +298,7 @@ mod tests {
     #[test]
     fn a_hunt_without_finds_is_good_only_if_each_run_has_a_result() {
         let harmful = HuntResult::of("hunt", &sample());
-        assert_eq!(HuntResult { errors: 1, ..harmful.clone() }.consequence(), Consequence::Harm);
+        assert_eq!(HuntResult { errors: 1, ..harmful.clone() }.consequence(), Consequence::WorstHarm);
         for (runs, errors, consequence) in
             [(5, 0, Consequence::Note), (5, 1, Consequence::Unknown), (0, 0, Consequence::Unknown)]
         {

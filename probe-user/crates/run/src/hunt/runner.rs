@@ -9,7 +9,7 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    Harm, HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome, Wait,
+    HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome, Wait, WorstHarm,
     journal::{first_revision, tried},
     read_journal,
     system::hunted,
@@ -25,9 +25,7 @@ use crate::{
 };
 use netsplit_base::threads::lock;
 use netsplit_check::verdict::{Criterion, RunResult};
-use netsplit_history::{
-    Accepted, FigureKind, OutageEnd, Severity, first_fault, in_order, longest_wait_before,
-};
+use netsplit_history::{Accepted, FigureKind, Harm, OutageEnd, first_fault, in_order, longest_wait_before};
 use netsplit_protocol::events::{Event, Revision, Watched};
 use netsplit_scenario::LabNeeds;
 use netsplit_spec::cluster::{Inventory, healing_patience};
@@ -216,7 +214,7 @@ impl TrialOutcome {
         if let (None, Some(most)) = (cluster.accept.stranded, result.figures.outage.limit) {
             result.figures.limit_by_default(FigureKind::Stranded, most);
         }
-        let harm = Harm::of(&result, events, cluster);
+        let harm = WorstHarm::of(&result, events, cluster);
         if harm.is_none()
             && !(is_brief && is_only_cut_short(&result))
             && let Some(doubt) = result.doubt()
@@ -245,8 +243,7 @@ fn is_only_cut_short(result: &RunResult) -> bool {
         && figures.lost_writes.value.is_some();
     let is_a_wait = |criterion: &Criterion<'_>| match criterion {
         Criterion::Figure(row) => {
-            row.figure.value.is_some()
-                && matches!(criterion.severity(), Severity::Outage | Severity::PartialOutage)
+            row.figure.value.is_some() && matches!(criterion.harm(), Harm::Outage | Harm::PartialOutage)
         }
         _ => false,
     };

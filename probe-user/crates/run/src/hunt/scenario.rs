@@ -1,7 +1,7 @@
 //! A recipe in words, and the parts of its scenario file that are the same for every system.
 
 use super::{
-    harm::Harm,
+    harm::WorstHarm,
     recipe::{CutAction, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait},
     system::Ports,
 };
@@ -21,7 +21,7 @@ pub(super) const UNTIL_A_LEADER: &str = "# The next step needs a leader.\n[[step
 
 /// What the file of a find says besides the recipe.
 pub(crate) struct FindFacts<'s> {
-    pub(super) harm: &'s Harm,
+    pub(super) harm: &'s WorstHarm,
     /// How often it was seen, in words.
     pub(super) times: String,
     pub(super) lab: Option<&'s LabFacts>,

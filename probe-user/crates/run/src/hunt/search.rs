@@ -6,7 +6,7 @@ use fastrand::Rng;
 
 use super::{
     Trial,
-    harm::{Harm, HarmKind},
+    harm::{HarmKind, WorstHarm},
     recipe::{Disruption, Recipe, Wait},
     system::Faults,
 };
@@ -20,7 +20,7 @@ const DRAWS: usize = 24;
 /// The trials that did the same harm.
 #[derive(Clone, Debug)]
 pub struct HarmTrials<'t> {
-    pub harm: &'t Harm,
+    pub harm: &'t WorstHarm,
     /// The smallest recipe that does this harm in most of its runs.
     pub smallest: &'t Recipe,
     /// How many runs of the smallest recipe did this harm.
@@ -48,7 +48,7 @@ impl<'t> Tried<'t> {
     }
 
     /// Returns how many runs of a recipe did this harm, and how many ended.
-    fn shown(&self, recipe: &Recipe, harm: &Harm) -> (usize, usize) {
+    fn shown(&self, recipe: &Recipe, harm: &WorstHarm) -> (usize, usize) {
         let runs = self.of(recipe).iter().filter(|trial| trial.outcome.is_some());
         let did = runs.clone().filter(|trial| trial.harm() == Some(harm)).count();
         (did, runs.count())
@@ -68,7 +68,7 @@ impl<'t> Tried<'t> {
 /// Returns the finds so far, the worst first.
 pub fn finds(trials: &[Trial]) -> Vec<HarmTrials<'_>> {
     let tried = Tried::new(trials);
-    let mut stories: BTreeMap<&Harm, Vec<&Trial>> = BTreeMap::new();
+    let mut stories: BTreeMap<&WorstHarm, Vec<&Trial>> = BTreeMap::new();
     for trial in trials {
         if let Some(harm) = trial.harm() {
             stories.entry(harm).or_default().push(trial);

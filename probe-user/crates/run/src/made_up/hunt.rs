@@ -1,8 +1,8 @@
 //! A hand-written hunt, for the tests of everything that reads one.
 
 use crate::hunt::{
-    ActionKind, CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, NodeRole, PeerGroup,
-    Ports, Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait,
+    ActionKind, CutAction, Disruption, HarmKind, HuntJournalEntry, HuntSettings, NodeRole, PeerGroup, Ports,
+    Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait, WorstHarm,
 };
 use netsplit_check::verdict::RunResult;
 use netsplit_scenario::Scenario;
@@ -24,7 +24,7 @@ pub fn sample() -> Vec<HuntJournalEntry> {
         RecipeStep { disruption: Disruption::Cut(cut), wait: Wait::Long }
     };
     let power = Disruption::Act(RecipeAction { what: ActionKind::PowerFailure, node: NodeRole::Leader });
-    let harm = Harm { kind: HarmKind::SplitBrain, story: "The old primary stayed writable".to_owned() };
+    let harm = WorstHarm { kind: HarmKind::SplitBrain, story: "The old primary stayed writable".to_owned() };
     let trials = [
         (vec![cut(CutAction::Drop), RecipeStep { disruption: power, wait: Wait::Brief }], true),
         (vec![cut(CutAction::Drop)], true),

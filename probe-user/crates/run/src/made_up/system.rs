@@ -1,8 +1,8 @@
 //! A made-up system, and a hunt on it, for the tests of everything that reads one.
 
 use crate::hunt::{
-    CutAction, Disruption, Harm, HarmKind, HuntJournalEntry, HuntSettings, PeerGroup, Ports, Recipe,
-    RecipeCut, Trial, TrialOutcome, Wait, system::hunted,
+    CutAction, Disruption, HarmKind, HuntJournalEntry, HuntSettings, PeerGroup, Ports, Recipe, RecipeCut,
+    Trial, TrialOutcome, Wait, WorstHarm, system::hunted,
 };
 use netsplit_check::verdict::RunResult;
 use netsplit_protocol::events::{Environment, NodeRole, Source, Writable};
@@ -92,7 +92,7 @@ pub fn sample_of_a_system() -> Vec<HuntJournalEntry> {
     let accept = hunted(cluster.system_facts().as_ref()).tolerable(&cluster);
     let whole = RecipeCut::isolation(PeerGroup::Nodes);
     let data = RecipeCut { ports: Ports::Named("data".parse().expect("a name")), ..whole };
-    let harm = Harm { kind: HarmKind::LostWrites, story: "Two nodes were writable".to_owned() };
+    let harm = WorstHarm { kind: HarmKind::LostWrites, story: "Two nodes were writable".to_owned() };
     let trials =
         [(whole, true), (data, true), (data, true), (RecipeCut { action: CutAction::Flap, ..whole }, false)];
     let trials = (1..).zip(trials).map(|(number, (cut, hurts))| {

@@ -15,7 +15,7 @@ use netsplit_check::{
     causes::Advice,
     verdict::{Criterion, RunResult, StepDoes, figures::all_rows},
 };
-use netsplit_history::{Accepted, Figures, OutageEnd, Severity, WRITE_PAUSE};
+use netsplit_history::{Accepted, Figures, Harm, OutageEnd, WRITE_PAUSE};
 use netsplit_protocol::events::Watched;
 use netsplit_spec::{accept::Limit, cluster::Inventory};
 
@@ -42,15 +42,15 @@ pub enum MapHarm {
 
 impl MapHarm {
     /// Returns the harm of a broken limit. An outage lasted `until_healed`, or ended under the cut.
-    fn of(severity: Severity, until_healed: bool) -> Self {
+    fn of(severity: Harm, until_healed: bool) -> Self {
         match severity {
-            Severity::WrongData => Self::LostWrites,
-            Severity::NoRecovery => Self::NoRecovery,
-            Severity::SplitBrain => Self::SplitBrain,
-            Severity::Outage if until_healed => Self::OutageUntilHealed,
-            Severity::Outage => Self::LongOutage,
-            Severity::PartialOutage => Self::Stranded,
-            Severity::Unreplicated | Severity::StaleReads => Self::StaleReads,
+            Harm::WrongData => Self::LostWrites,
+            Harm::NoRecovery => Self::NoRecovery,
+            Harm::SplitBrain => Self::SplitBrain,
+            Harm::Outage if until_healed => Self::OutageUntilHealed,
+            Harm::Outage => Self::LongOutage,
+            Harm::PartialOutage => Self::Stranded,
+            Harm::Unreplicated | Harm::StaleReads => Self::StaleReads,
         }
     }
 }
@@ -189,7 +189,7 @@ impl<'r> Findings<'r> {
         let until_healed = result.figures.outage.accepted == Accepted::No && outage_reaches_the_end(result);
         let mut findings = Self::default();
         for criterion in damage(&result.figures) {
-            let harm = MapHarm::of(criterion.severity(), until_healed);
+            let harm = MapHarm::of(criterion.harm(), until_healed);
             if is_usual(&criterion, harm) {
                 findings.usual_damage.insert(harm);
             } else {
@@ -197,7 +197,7 @@ impl<'r> Findings<'r> {
             }
         }
         for criterion in result.harm() {
-            let harm = MapHarm::of(criterion.severity(), until_healed);
+            let harm = MapHarm::of(criterion.harm(), until_healed);
             if is_usual(&criterion, harm) {
                 findings.has_usual_breach = true;
             } else {
@@ -348,7 +348,7 @@ mod tests {
 
     #[test]
     fn harm_has_the_order_of_severity_also_in_a_stored_map() {
-        use Severity::{NoRecovery, Outage, PartialOutage, SplitBrain, StaleReads, Unreplicated, WrongData};
+        use Harm::{NoRecovery, Outage, PartialOutage, SplitBrain, StaleReads, Unreplicated, WrongData};
         let all = [WrongData, NoRecovery, SplitBrain, Outage, PartialOutage, Unreplicated, StaleReads];
         assert!(all.is_sorted() && all.map(|severity| MapHarm::of(severity, true)).is_sorted());
         let stored = worst_first(serde_json::json!(["split-brain", "no-recovery"])).unwrap();

@@ -15,7 +15,7 @@ use netsplit_check::{
         figures::{InWords, all_rows, harms, lost_elsewhere},
     },
 };
-use netsplit_history::{Accepted, FigureKind, Figures, HARMFUL_WAIT, OutageEnd, Severity, WRITE_PAUSE};
+use netsplit_history::{Accepted, FigureKind, Figures, HARMFUL_WAIT, Harm, OutageEnd, WRITE_PAUSE};
 use netsplit_run::{
     map::lost_writes,
     suite::{ScenarioRecord, SuiteResult, SuiteVerdict},
@@ -34,7 +34,7 @@ pub(super) struct Finding<'r> {
     cases: Vec<Case<'r>>,
 }
 
-/// Kinds of the same severity are in this order.
+/// Kinds of the same harm are in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
     /// An outage that lasted until netsplit removed the fault, or until the run ended.
@@ -105,8 +105,8 @@ pub(super) fn findings<'r>(suite: &'r SuiteResult, runs: &'r [Run<'r>]) -> Vec<F
         groups.into_iter().map(|((kind, cause), cases)| Finding { kind, cause, cases }).collect();
     findings.sort_by(|one, other| other.worst().amount().total_cmp(&one.worst().amount()));
     findings.sort_by_key(|finding| {
-        let severity = finding.kind.severity();
-        (severity.is_none(), severity, finding.broken_limit().is_none(), finding.kind)
+        let harm = finding.kind.harm();
+        (harm.is_none(), harm, finding.broken_limit().is_none(), finding.kind)
     });
     findings
 }
@@ -169,12 +169,12 @@ impl<'r> Finding<'r> {
 
 impl Kind {
     /// Returns `None` if it is no harm. Such findings come last.
-    fn severity(self) -> Option<Severity> {
+    fn harm(self) -> Option<Harm> {
         match self {
-            Self::Figure(kind) => Some(kind.row().severity),
-            Self::ReadThenLost => Some(Severity::WrongData),
-            Self::NoRecovery | Self::LeftBehind => Some(Severity::NoRecovery),
-            Self::LastingOutage | Self::Application | Self::ShortOutage => Some(Severity::Outage),
+            Self::Figure(kind) => Some(kind.row().harm),
+            Self::ReadThenLost => Some(Harm::WrongData),
+            Self::NoRecovery | Self::LeftBehind => Some(Harm::NoRecovery),
+            Self::LastingOutage | Self::Application | Self::ShortOutage => Some(Harm::Outage),
             Self::FailedExpectation | Self::NotPassed(_) | Self::Unmeasured | Self::Differs => None,
         }
     }
@@ -341,7 +341,7 @@ fn harm_in(row: &InWords<'_>, figures: &Figures) -> Option<Kind> {
         FigureKind::Outage | FigureKind::StaleReads => is_long,
         FigureKind::Outages => row.figure.value > Some(1.0),
         FigureKind::Latency => row.figure.value.is_some() && row.figure.limit.is_none(),
-        kind => kind.row().harm.is_some_and(|harm| harms(figures).contains(&harm)),
+        kind => kind.row().harm_name.is_some_and(|harm| harms(figures).contains(&harm)),
     };
     (is_harm || is_broken).then_some(Kind::Figure(row.kind))
 }

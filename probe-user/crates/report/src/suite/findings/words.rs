@@ -11,7 +11,7 @@ use crate::{
     text::grouped,
 };
 use netsplit_check::causes::{PhaseState, name};
-use netsplit_history::{FigureKind, Severity};
+use netsplit_history::{FigureKind, Harm};
 use netsplit_run::suite::{ScenarioRecord, SuiteVerdict};
 use netsplit_scenario::Judgement;
 
@@ -70,7 +70,7 @@ pub(in crate::suite) fn hidden_harm(findings: &[Finding<'_>]) -> Vec<&'static st
     let mut names = Vec::new();
     for finding in findings {
         let name = match finding.kind {
-            Kind::Figure(kind) => kind.row().harm,
+            Kind::Figure(kind) => kind.row().harm_name,
             Kind::ReadThenLost => Some("rows that were read and then vanished"),
             Kind::NoRecovery => Some("a cluster that did not recover"),
             Kind::LastingOutage => Some("an outage that the cluster did not end"),
@@ -87,7 +87,7 @@ pub(in crate::suite) fn hidden_harm(findings: &[Finding<'_>]) -> Vec<&'static st
 }
 
 fn is_grave(kind: Kind) -> bool {
-    kind.severity().is_some_and(|severity| severity <= Severity::SplitBrain)
+    kind.harm().is_some_and(|harm| harm <= Harm::SplitBrain)
 }
 
 /// Lists rows with links, and with each verdict that is not PASS. Similar ids are short: `standby-1, -2`.
@@ -178,7 +178,9 @@ fn predicate(kind: Kind, is_one: bool) -> String {
         Kind::Figure(FigureKind::ReadOutage) => "had a long outage of reads",
         Kind::Figure(FigureKind::StaleReads) => "had stale reads",
         Kind::Figure(FigureKind::Unreplicated) => "had writes that reached no standby",
-        Kind::Figure(figure) => return format!("had {}", figure.row().harm.unwrap_or(figure.row().term)),
+        Kind::Figure(figure) => {
+            return format!("had {}", figure.row().harm_name.unwrap_or(figure.row().term));
+        }
         Kind::LastingOutage => "had an outage that the cluster did not end by itself",
         Kind::ShortOutage => "had a short outage",
         Kind::ReadThenLost => "lost data that clients had read",

@@ -2,8 +2,8 @@ use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     hunt::{
-        ActionKind, CutAction, Disruption, Harm, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, Recipe,
-        RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, finds,
+        ActionKind, CutAction, Disruption, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, Recipe,
+        RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, WorstHarm, finds,
         scenario::FindFacts, search::REPEATS, system::hunted,
     },
     trial_scenario::prepare,
@@ -80,7 +80,7 @@ fn outcome(kind: Option<HarmKind>) -> TrialOutcome {
     let scenario =
         Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
     let figures = RunResult::of("s", &scenario, &quiet).figures;
-    let harm = kind.map(|kind| Harm { kind, story: kind.to_string() });
+    let harm = kind.map(|kind| WorstHarm { kind, story: kind.to_string() });
     TrialOutcome { harm, figures, steps_s: 30.0, pause_s: 0.1 }
 }
 
@@ -183,7 +183,7 @@ fn every_recipe_is_a_good_scenario() {
 fn every_kind_of_find_has_a_good_scenario() {
     let recipe = Recipe::of(&[(Disruption::all(LAB, true)[0], Wait::Long)]);
     for kind in [HarmKind::LostWrites, HarmKind::NotHealthy, HarmKind::SplitBrain, HarmKind::Outage] {
-        let harm = Harm { kind, story: kind.to_string() };
+        let harm = WorstHarm { kind, story: kind.to_string() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(29)));
         let facts = FindFacts {
             harm: &harm,

@@ -7,8 +7,8 @@ use miette::Diagnostic;
 use super::{ServerAction, ServerVerb, space::SystemSpace};
 use crate::{
     hunt::{
-        Disruption, Harm, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, Recipe, RecipeCut,
-        Search, Trial, TrialOutcome, Wait, check, finds,
+        Disruption, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search,
+        Trial, TrialOutcome, Wait, WorstHarm, check, finds,
         scenario::FindFacts,
         search::REPEATS,
         system::{Faults, Hunted, hunted},
@@ -50,7 +50,7 @@ fn hunt(cluster: &Inventory, runs: usize, by_chance: bool, hurts: impl Fn(&Recip
     let mut trials = Vec::new();
     for number in 1..=runs {
         let recipe = search.next(&trials, false);
-        let harm = hurts(&recipe).then(|| Harm { kind: HarmKind::LostWrites, story: "lost".to_owned() });
+        let harm = hurts(&recipe).then(|| WorstHarm { kind: HarmKind::LostWrites, story: "lost".to_owned() });
         let outcome = Some(TrialOutcome { harm, figures: figures.clone(), steps_s: 30.0, pause_s: 0.1 });
         trials.push(Trial { number, recipe, outcome, error: None, took_s: 40.0 });
     }
@@ -166,7 +166,7 @@ fn on_hosts_a_server_without_a_unit_is_only_paused() {
 fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
     let harm = |cluster: &Inventory, splits| {
         let story = story(cluster, Some(system().tolerable(cluster)), splits).of_today();
-        Harm::of(&judged(&story), &story.events, cluster).map(|harm| harm.kind)
+        WorstHarm::of(&judged(&story), &story.events, cluster).map(|harm| harm.kind)
     };
     assert_eq!(harm(&cluster(), true), Some(HarmKind::LostWrites));
     assert_eq!(harm(&cluster(), false), None);
@@ -184,7 +184,7 @@ fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
 
 #[test]
 fn an_old_leader_that_never_steps_down_has_discarded_nothing() {
-    let told = |story: &Story| Harm::of(&judged(story), &story.events, &cluster()).unwrap().story;
+    let told = |story: &Story| WorstHarm::of(&judged(story), &story.events, &cluster()).unwrap().story;
     let rejoins = story(&cluster(), Some(system().tolerable(&cluster())), true).of_today();
     assert!(told(&rejoins).ends_with("was discarded"));
     let is_role = |kind| [EventKind::Role, EventKind::Writable].contains(&kind);
@@ -210,7 +210,7 @@ fn the_scenario_of_a_find_fails_only_if_the_harm_shows() {
     let recipe = Recipe::of(&[(Disruption::Cut(RecipeCut::isolation(PeerGroup::Nodes)), Wait::Long)]);
     let lab = LabFacts::of_system("kv".to_owned(), vec!["QUORUM=\"2\"".to_owned()]);
     let verdict = |kind: HarmKind, limit, splits| {
-        let harm = Harm { kind, story: kind.to_string() };
+        let harm = WorstHarm { kind, story: kind.to_string() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(limit)));
         let facts = FindFacts {
             harm: &harm,

@@ -117,7 +117,7 @@ fn ended(sessions: &[(&Event, &OpenSession)], zero: Zero) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics;
+    use crate::course;
     use netsplit_protocol::events::Source;
     use netsplit_stories::{Story, boot};
 
@@ -136,7 +136,7 @@ mod tests {
             .port(40.2, "pg1", "accepts")
             .reverted(40.2, "pg1")
             .over(50.4, 1, None);
-        let met = metrics(&story.events).clients;
+        let met = course(&story.events).clients;
         assert_eq!(met.postgres_timeouts_s, Some(39.0));
         assert_eq!(
             (met.postgres_refusals_s, met.postgres_resets_s),
@@ -157,13 +157,13 @@ mod tests {
         );
         let story = session(story, 0.3, "pg1", OpenSession::Ended(PortState::Reset));
         let story = session(story, 1.3, "pg1", OpenSession::Ended(PortState::TimesOut));
-        let met = metrics(&session(story, 9.0, "pg1", OpenSession::Answers).events).clients;
+        let met = course(&session(story, 9.0, "pg1", OpenSession::Answers).events).clients;
         assert_eq!((met.session_hung_s, met.sessions_ended), (Some(0.0), Some(1)));
     }
 
     #[test]
     fn clients_that_were_not_watched_have_no_metrics() {
-        let met = metrics(&Story::default().applied(0.0, "pg1").reverted(9.0, "pg1").events).clients;
+        let met = course(&Story::default().applied(0.0, "pg1").reverted(9.0, "pg1").events).clients;
         assert_eq!(met, ClientsMet::default());
     }
 }

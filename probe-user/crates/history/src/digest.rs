@@ -8,10 +8,10 @@ use std::{
     time::Duration,
 };
 
-use crate::{WRITE_PAUSE, patroni::decision, zero};
+use crate::{WRITE_PAUSE, operations::began, patroni::decision, zero};
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::{
-    AppProbe, AppSockets, ClientWrite, Environment, Event, EventKind, Observation, SocketState, WriteOutcome,
+    AppProbe, AppSockets, ClientWrite, Environment, Event, EventKind, InGroup, Observation, SocketState, WriteOutcome,
 };
 use netsplit_spec::{clients::Session, system::Word};
 
@@ -129,7 +129,7 @@ impl<'e> Chooser<'e> {
         let old = self.now - (2 * RECENT + self.memory);
         for (index, event) in self.events.iter().enumerate() {
             let is_recent = event.boot_ns + RECENT > self.now;
-            match own(event).1 {
+            match event.own() {
                 Observation::AppSockets(look) => {
                     let is_change = self.take_sockets(&look.after);
                     self.choice.stays[index] = is_change || is_recent;
@@ -193,19 +193,12 @@ fn is_a_mark(event: &Event) -> bool {
     matches!(event.kind(), EventKind::Checkpoint | EventKind::Step | EventKind::Reverted)
 }
 
-fn own(event: &Event) -> (Option<Word>, &Observation) {
-    match &event.observation {
-        Observation::InGroup(own) => (Some(own.after.group), &own.after.event),
-        other => (None, other),
-    }
-}
 
 fn series(event: &Event) -> Option<Series<'_>> {
-    let ((group, seen), node) = (own(event), event.node.as_deref());
+    let (seen, node) = (event.own(), event.node.as_deref());
+    let group = event.after::<InGroup>().map(|wrapped| wrapped.group);
     let (node, name, numbers) = match seen {
-        _ if let Some((client, session, _)) = seen.write() => {
-            (None, client, [(session == Session::New).into(), 0])
-        }
+        Observation::Write(it) => (None, &*it.after.client, [(it.after.session == Session::New).into(), 0]),
         Observation::Hit(it) => (node, &*it.after.cut, [it.after.rule, it.after.part.unwrap_or_default()]),
         Observation::AppProbe(it) => (None, &*it.after.application, [0; 2]),
         Observation::Lsn(_)
@@ -219,12 +212,8 @@ fn series(event: &Event) -> Option<Series<'_>> {
 
 /// Returns an event's write, when that began, and whether writes before it were left out.
 fn write(event: &Event) -> Option<(&ClientWrite, BootInstant, bool)> {
-    let (write, is_joined) = match own(event).1 {
-        Observation::Write(it) => (&it.after, it.before.is_some()),
-        Observation::ClientWrite(it) => (&it.after.write, it.before.is_some()),
-        _ => return None,
-    };
-    Some((write, event.boot_ns - Duration::from_millis(write.took_ms), is_joined))
+    let Observation::Write(write) = event.own() else { return None };
+    Some((&write.after, began(event, write.after.took_ms), write.before.is_some()))
 }
 
 /// Returns whether the next event of a series shows nothing new. `extra` is what a slow pace adds to the pause between two writes.
@@ -246,7 +235,6 @@ fn join(observation: &mut Observation) {
     match observation {
         Observation::InGroup(own) => join(&mut own.after.event),
         Observation::Write(it) => it.before = Some(it.after.clone()),
-        Observation::ClientWrite(it) => it.before = Some(it.after.clone()),
         Observation::Lsn(it) => it.before = Some(it.after.clone()),
         Observation::Replay(it) => it.before = Some(it.after.clone()),
         _ => {}

@@ -216,7 +216,7 @@ pub(crate) fn down_hosts<'e>(ordered: &[&'e Event]) -> Vec<DownHost<'e>> {
 
 /// Returns whether a host's last sign of life came just before or during an action that can cut a host off, such as `exec` or `link`.
 fn is_with_a_step(ordered: &[&Event], node: &str, last_sign: BootInstant) -> bool {
-    let effects = ordered.iter().find_map(|event| event.after::<StepEffects>());
+    let effects = crate::marks::step_effects(ordered);
     ordered.iter().any(|event| {
         let Some(mark) = event.after::<StepMark>() else { return false };
         let Some(action) = &mark.action else { return false };

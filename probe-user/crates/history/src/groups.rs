@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use crate::{Metrics, Transition, TransitionKind, View, named_by_group, transitions};
+use crate::{Transition, TransitionKind, View, named_by_group, transitions};
 use netsplit_protocol::events::{Environment, Event, InGroup, NodeRole};
 use netsplit_spec::system::Word;
 
@@ -39,9 +39,8 @@ pub fn in_any_group(events: &[Event], find: impl Fn(&[Event]) -> Vec<String>) ->
 
 /// Returns the leader of each group that has one after these events.
 pub fn leaders_of_groups(ordered: &[&Event]) -> BTreeMap<Word, String> {
-    let kind = |event: &Event| event.after::<InGroup>().map_or(event.kind(), |own| own.event.kind());
     let leader = |(place, name): (usize, &Word)| {
-        let changes = ordered.iter().filter(|event| View::moves_the_lead(kind(event)));
+        let changes = ordered.iter().filter(|event| View::moves_the_lead(event.own().kind()));
         let own: Vec<_> = changes
             .filter_map(|&event| if place == 0 { Some(event.clone()) } else { event.seen_by(*name) })
             .collect();
@@ -89,24 +88,3 @@ impl Transition {
     }
 }
 
-impl Metrics {
-    /// Adds the counts and the split brain of another group. The other times stay those of this one.
-    pub fn add_group(&mut self, other: Self) {
-        for (own, more) in [
-            (&mut self.writes_acknowledged, other.writes_acknowledged),
-            (&mut self.writes_failed, other.writes_failed),
-            (&mut self.writes_unknown, other.writes_unknown),
-            (&mut self.writes_lost, other.writes_lost),
-            (&mut self.writes_duplicated, other.writes_duplicated),
-            (&mut self.writes_unacknowledged, other.writes_unacknowledged),
-        ] {
-            *own = own.zip(more).map(|(own, more)| own + more);
-        }
-        if other.two_writable_primaries_s > self.two_writable_primaries_s {
-            self.two_writable_primaries_s = other.two_writable_primaries_s;
-        }
-        if let Some(windows) = other.two_writable_primaries.filter(|windows| !windows.is_empty()) {
-            self.two_writable_primaries.get_or_insert_default().extend(windows);
-        }
-    }
-}

@@ -8,7 +8,7 @@
 //! 2. The cluster at one moment: `claims`, `kubernetes`, `view`.
 //! 3. What was seen over time: `digest`, `coverage`, `writes`, `reads`, `wal`, `clients`, `moves`, `copies`, `acknowledged`, `primaries`, `holders`.
 //! 4. The whole run: `transitions`, `history`.
-//! 5. What follows from it: `health`, `figures`, `members`, `metrics`, `groups`, `pair`, `queries`.
+//! 5. What follows from it: `health`, `members`, `figures`, `groups`, `pair`, `queries`.
 
 mod acknowledged;
 mod claims;
@@ -28,7 +28,6 @@ mod holders;
 mod kubernetes;
 mod marks;
 mod members;
-mod metrics;
 mod moves;
 mod operations;
 mod overlap;
@@ -54,31 +53,30 @@ pub use clients::ClientsMet;
 pub use coverage::{Coverage, RESOLUTION, Unseen, app, sources_of_lead, watched_by};
 pub use digest::Digest;
 pub use figures::{
-    Accepted, ClientResult, CutOff, Figure, Figures, Speed, Speeds, Uncounted, at_most, longest_wait,
+    Accepted, AllClients, ClientResult, Course, TwoHolders, TwoPods, TwoWritable, CutOff, Figure, Figures, Speed, Speeds, Uncounted, at_most, longest_wait,
     stale_reads,
 };
 pub use group_names::named_by_group;
 pub use groups::{Group, by_group, in_any_group, leaders_of_groups, role_in_groups, transitions_of_all};
 pub use harm::Harm;
 pub use health::{Checkup, Health, Hopeless, health, lacks_for_a_fault, lacks_now};
-pub use history::{ClientHistory, History, RoleHistory, blind_spots, unseen};
+pub use history::{ClientHistory, History, RoleHistory, blind_spots, rows_found_events, unseen};
 pub use holders::{AddressHolders, HANDOVER, two_holders};
 pub use kubernetes::{KubernetesView, MarkedTwice, PrimaryMark};
 pub(crate) use marks::clean_up;
 pub use marks::{checkpoint, end_of_steps, put_back};
 pub use members::{member_back, touched};
-pub use metrics::{AllClients, Metrics, TwoHolders, TwoPods, TwoWritable, before};
 pub use moves::outdated_cuts;
 pub use operations::{Read, WRITE_PAUSE, Write};
 pub use overlap::TwoPrimaries;
 pub use patroni::traceback::{Traceback, traceback};
 pub use primaries::two_primaries;
-pub use queries::{longest_wait_before, metrics, outages};
+pub use queries::{course, longest_wait_before, outages};
 pub use transition::{Transition, TransitionKind};
 pub use transitions::{FLAP, Follower, transitions};
 pub use view::{View, new_leader, setup};
 pub use writes::{Outage, writing};
-pub use zero::{Zero, ZeroFrom, cut_ends, first_action, hits, in_order, milliseconds, zero};
+pub use zero::{Zero, ZeroFrom, before, cut_ends, first_action, hits, in_order, milliseconds, zero};
 pub use {
     copies::nodes_behind,
     dependents::outside_standbys,

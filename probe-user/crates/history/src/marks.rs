@@ -40,24 +40,16 @@ pub fn recording<'e>(ordered: &[&'e Event]) -> Option<&'e Recording> {
     before_the_steps(ordered)
 }
 
-/// Returns what the steps do. An older record does not say.
-pub(crate) fn step_effects<'e>(ordered: &[&'e Event]) -> Option<&'e StepEffects> {
-    before_the_steps(ordered)
+/// Returns what the steps do.
+pub(crate) fn step_effects<'e>(ordered: &[&'e Event]) -> &'e [StepEffect] {
+    before_the_steps::<StepEffects>(ordered).map_or_default(|effects| &effects.steps[..])
 }
 
 fn before_the_steps<'e, T: OfKind>(ordered: &[&'e Event]) -> Option<&'e T> {
     ordered.iter().take_while(|event| event.after::<StepMark>().is_none()).find_map(|event| event.after())
 }
 
-/// Returns whether the run has ended its clients. The oldest records have no checkpoints.
-pub(crate) fn has_ended(ordered: &[&Event]) -> bool {
-    checkpoint(ordered, Checkpoint::End).is_some() || checkpoint(ordered, Checkpoint::Baseline).is_none()
-}
 
-/// Returns whether the record names its revision. Older records do not.
-pub(crate) fn has_revision(ordered: &[&Event]) -> bool {
-    ordered.iter().any(|event| event.kind() == EventKind::Revision)
-}
 
 /// Returns when the run has checked something.
 pub fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootInstant> {

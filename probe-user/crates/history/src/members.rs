@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use crate::{
     View, Zero, checkpoint,
     health::{STANDSTILL, Work},
-    marks::{has_ended, has_revision},
 };
 use netsplit_base::clock::BootInstant;
-use netsplit_protocol::events::{Checkpoint, Environment, Event, EventKind, InsideState, NodeRole, StepMark};
+use netsplit_protocol::events::{Checkpoint, Environment, Event, EventKind, MemberWait, NodeRole, RunMethod, StepMark};
 
 /// Returns when the first node that was cut or acted on no longer took part, from the zero on.
 pub(crate) fn member_lost(ordered: &[&Event], zero: Zero) -> Option<BootInstant> {
@@ -64,17 +63,17 @@ impl MemberReturn {
         let listing = Listing::since(fault_ended, ordered)?;
         // A standby whose stream has stalled was away, although the servers have listed it all the time.
         let stalled = listing.first.filter(|_| work.has_failed() || work.since.is_some());
-        let waited = Waited::for_the_work(ordered);
+        let waited = RunMethod::of(ordered).member_wait;
         let listed = match waited {
-            Waited::Yes if listing.was_away => listing.again,
-            Waited::Yes => stalled,
-            Waited::FromTheFirstListing | Waited::Perhaps => stalled.or(listing.again),
-            Waited::No => listing.again.or(stalled),
+            MemberWait::Work if listing.was_away => listing.again,
+            MemberWait::Work => stalled,
+            MemberWait::WorkFromTheFirstListing | MemberWait::Unknown => stalled.or(listing.again),
+            MemberWait::Listing => listing.again.or(stalled),
         }?;
         let (is_inexact, is_pending) = (work.is_inexact(), work.is_pending());
         let mut member = Self { fault_ended, back: None, is_inexact, is_pending, lacks_only_a_reader: false };
         match waited {
-            Waited::No => {
+            MemberWait::Listing => {
                 // Only a standstill after the fault shows that the time of such a run is wrong.
                 let end = checkpoint(ordered, Checkpoint::End).or(ordered.last().map(|last| last.boot_ns))?;
                 if !work.has_failed() || end.since(fault_ended) < STANDSTILL {
@@ -83,42 +82,13 @@ impl MemberReturn {
                 member.is_inexact = false;
             }
             _ if work.has_failed() => {}
-            Waited::Yes | Waited::FromTheFirstListing if work.is_undecided() => {}
-            Waited::Yes if work.has_lost_a_reader => {
+            MemberWait::Work | MemberWait::WorkFromTheFirstListing if work.is_undecided() => {}
+            MemberWait::Work if work.has_lost_a_reader => {
                 (member.is_inexact, member.lacks_only_a_reader) = (true, true);
             }
             _ => member.back = work.since.max(Some(listed)),
         }
         Some(member)
-    }
-}
-
-/// Whether a run waited for the work of its standbys and readers. Only the first variant is of this release.
-#[derive(Clone, Copy)]
-enum Waited {
-    Yes,
-    /// It did not wait for a node that was still listed when the fault ended, and left afterwards.
-    FromTheFirstListing,
-    /// It saw none of its standbys from inside.
-    Perhaps,
-    /// It did not ask its standbys what they have replayed.
-    No,
-}
-
-impl Waited {
-    fn for_the_work(ordered: &[&Event]) -> Self {
-        let has_replay = ordered.iter().any(|event| event.kind() == EventKind::Replay);
-        let is_standby =
-            |event: &&Event| matches!(event.after(), Some(InsideState::Answers(it)) if it.in_recovery);
-        if has_revision(ordered) {
-            Self::Yes
-        } else if has_replay || !has_ended(ordered) {
-            Self::FromTheFirstListing
-        } else if ordered.iter().any(is_standby) {
-            Self::No
-        } else {
-            Self::Perhaps
-        }
     }
 }
 
@@ -148,11 +118,10 @@ impl Listing {
         let starts: Vec<_> = actions(ordered).map(|(_, began, _)| began).collect();
         let first_fault = cuts(ordered).map(|event| event.boot_ns).chain(starts.iter().copied()).min()?;
         let mut last_action = starts.into_iter().max();
-        // A record without a baseline keeps the meaning with which its steps have waited.
-        let has_baseline = checkpoint(ordered, Checkpoint::Baseline).is_some();
-        let is_back = if has_baseline { View::serves } else { View::takes_part };
+        let must_serve = RunMethod::of(ordered).waits_until_nodes_serve;
+        let is_back = if must_serve { View::serves } else { View::takes_part };
         // A PostgreSQL can be back before its manager or its proxy has missed it.
-        let is_silent = |view: &View, node: &str| has_baseline && view.inside_now(node) == Some(&None);
+        let is_silent = |view: &View, node: &str| must_serve && view.inside_now(node) == Some(&None);
         let is_any_away = |view: &View| nodes.iter().any(|node| is_away(view, node) || is_silent(view, node));
         let mut view = View::default();
         let mut found = Self::default();

@@ -10,7 +10,7 @@ use netsplit_spec::clients::Session;
 /// only in `events.jsonl`.
 pub const WRITE_PAUSE: Duration = Duration::from_secs(2);
 
-/// One attempt to write a numbered row.
+/// A [`ClientWrite`] with the times and the node of its event, or the probe of an application.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Write {
     pub id: u64,
@@ -38,22 +38,18 @@ pub struct Read {
 }
 
 impl Write {
-    /// Reads the write that ended with this event.
-    pub fn of(event: &Event, write: &ClientWrite, session: Session) -> Self {
-        let &ClientWrite { id, outcome, took_ms, .. } = write;
-        let (node, line) = (event.node.clone(), event.line);
-        Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line }
-    }
 
     /// Reads the write that ended with an event, with the name of its client.
     pub(crate) fn read(event: &Event) -> Option<(&str, Self)> {
-        let (client, session, write) = event.observation.write()?;
-        Some((client, Self::of(event, write, session)))
+        let &ClientWrite { ref client, session, id, outcome, took_ms, .. } = event.after()?;
+        let (node, line) = (event.node.clone(), event.line);
+        Some((client, Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line }))
     }
 
     /// Reads the write of one client that ended with an event.
     pub fn by(client: &str, event: &Event) -> Option<Self> {
-        Self::read(event).filter(|(writer, _)| *writer == client).map(|(_, write)| write)
+        event.write_by(client)?;
+        Self::read(event).map(|(_, write)| write)
     }
 
     pub fn took(&self) -> Duration {

@@ -1,16 +1,16 @@
-//! Computes outages and metrics directly from events. Steps that wait, and hunts, call these functions. Each call reads all events again.
+//! Computes the outages and the course of a run directly from events. Steps that wait, and hunts, call these functions. Each call reads all events again.
 
 use std::time::Duration;
 
-use crate::{Coverage, History, Metrics, Outage, history::read_client, in_order, transitions, zero};
+use crate::{Coverage, History, Course, Outage, history::read_client, in_order, transitions, zero};
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::Event;
 use netsplit_spec::clients::APP;
 
-pub fn metrics(events: &[Event]) -> Metrics {
-    let Some(zero) = zero(events) else { return Metrics::default() };
+pub fn course(events: &[Event]) -> Course {
+    let Some(zero) = zero(events) else { return Course::default() };
     let ordered = in_order(events);
-    Metrics::measure(&ordered, &History::of(&ordered, zero), &transitions(events), zero)
+    Course::measure(&ordered, &History::of(&ordered, zero), &transitions(events), zero)
 }
 
 /// Returns every outage of the client `app` of at least [`WRITE_PAUSE`](crate::WRITE_PAUSE), in order, as far as it was seen.

@@ -1,9 +1,9 @@
-//! Tests transitions and metrics on hand-written records.
+//! Tests transitions and course on hand-written records.
 
 use proptest::prelude::*;
 use serde_json::json;
 
-use super::{Follower, Metrics, TransitionKind, View, ZeroFrom, in_order, metrics, transitions, zero};
+use super::{Follower, Course, TransitionKind, View, ZeroFrom, in_order, course, transitions, zero};
 use netsplit_protocol::events::{
     ClusterView, Event, EventKind, HitSummary, InsideState, MemberList, Reverted, ServerState, Source,
     Standbys, Streaming,
@@ -67,7 +67,7 @@ fn a_follower_waits_until_a_transition_is_certain() {
 
 #[test]
 fn the_numbers_of_a_failover() {
-    let numbers = serde_json::to_string_pretty(&metrics(&Story::failover().events)).expect("plain numbers");
+    let numbers = serde_json::to_string_pretty(&course(&Story::failover().events)).expect("plain numbers");
     insta::assert_snapshot!(numbers);
 }
 
@@ -75,7 +75,7 @@ fn the_numbers_of_a_failover() {
 fn a_run_without_changes_has_no_transitions() {
     let events = Story::healthy().writing(0.0, 20.0).events;
     assert!(transitions(&events).is_empty());
-    let numbers = metrics(&events);
+    let numbers = course(&events);
     assert_eq!(numbers.zero, Some(ZeroFrom::Start));
     assert_eq!(numbers.detection_s, None);
     assert_eq!(numbers.writes_acknowledged, Some(40));
@@ -86,10 +86,10 @@ fn a_run_without_changes_has_no_transitions() {
 
 #[test]
 fn without_observers_there_are_no_metrics() {
-    assert_eq!(metrics(&[]), Metrics::default());
+    assert_eq!(course(&[]), Course::default());
     assert!(transitions(&[]).is_empty());
-    let numbers = metrics(&Story::default().applied(0.0, "pg1").reverted(9.0, "pg1").events);
-    assert_eq!(numbers, Metrics { zero: Some(ZeroFrom::Applied), ..Metrics::default() });
+    let numbers = course(&Story::default().applied(0.0, "pg1").reverted(9.0, "pg1").events);
+    assert_eq!(numbers, Course { zero: Some(ZeroFrom::Applied), ..Course::default() });
 }
 
 #[test]
@@ -144,11 +144,11 @@ fn one_silence_is_reported_once() {
 #[test]
 fn short_pauses_between_writes_are_no_outage() {
     let slow = Story::default().writing(0.0, 5.0).write(6.4, 1.9, "acknowledged").write(6.5, 0.1, "failed");
-    assert_eq!(metrics(&slow.events).writes_stopped_s, None);
-    assert_eq!(metrics(&slow.events).writes_failed, Some(1));
+    assert_eq!(course(&slow.events).writes_stopped_s, None);
+    assert_eq!(course(&slow.events).writes_failed, Some(1));
     // A stalled write that is acknowledged in the end counts from its beginning.
     let stalled = Story::default().writing(0.0, 5.0).write(9.0, 4.0, "acknowledged");
-    let numbers = metrics(&stalled.events);
+    let numbers = course(&stalled.events);
     assert_eq!((numbers.writes_stopped_s, numbers.writes_back_s), (Some(5.0), Some(9.0)));
     assert_eq!(numbers.write_outage_longest_s, Some(4.0));
 }
@@ -160,7 +160,7 @@ fn writes_that_never_come_back_have_no_end() {
         .applied(0.0, "pg1")
         .write(4.0, 2.0, "failed")
         .write(9.0, 2.0, "failed");
-    let numbers = metrics(&story.events);
+    let numbers = course(&story.events);
     assert_eq!((numbers.writes_stopped_s, numbers.writes_back_s), (Some(2.0), None));
     assert_eq!(numbers.write_outage_longest_s, Some(7.0));
 }
@@ -168,13 +168,13 @@ fn writes_that_never_come_back_have_no_end() {
 #[test]
 fn two_primaries_that_did_not_end_count_to_the_last_event() {
     let story = Story::healthy().applied(0.0, "pg1").inside(5.0, "pg2", true, 2).leader(12.0, Some("pg2"));
-    let windows = metrics(&story.events).two_writable_primaries.expect("seen from inside");
+    let windows = course(&story.events).two_writable_primaries.expect("seen from inside");
     assert_eq!(windows.len(), 1);
     assert_eq!((windows[0].from_s, windows[0].to_s, windows[0].open), (5.0, 12.0, true));
     assert_eq!(windows[0].nodes, ["pg1", "pg2"]);
     // A stopped PostgreSQL accepts no writes.
     let ended = story.stopped(20.0, "pg1");
-    assert_eq!(metrics(&ended.events).two_writable_primaries_s, Some(15.0));
+    assert_eq!(course(&ended.events).two_writable_primaries_s, Some(15.0));
 }
 
 #[test]
@@ -189,9 +189,9 @@ fn the_last_state_of_a_silent_host_is_unknown() {
     assert!(view.healthy(&NODES), "it is not known that pg1 is not writable");
     let succeeded = lost.inside(20.0, "pg2", true, 2);
     assert_eq!(succeeded.own_view().lacks(&NODES), ["pg2 is writable, but pg1 holds the leader key"]);
-    assert_eq!(metrics(&succeeded.events).two_writable_primaries, Some(Vec::new()));
+    assert_eq!(course(&succeeded.events).two_writable_primaries, Some(Vec::new()));
     let back = succeeded.inside(30.0, "pg1", true, 1).inside(33.0, "pg1", false, 2);
-    assert_eq!(metrics(&back.events).two_writable_primaries_s, Some(3.0));
+    assert_eq!(course(&back.events).two_writable_primaries_s, Some(3.0));
 
     let both = unseen(Story::healthy().applied(0.0, "pg1").inside(5.0, "pg2", true, 2), 8.0);
     assert_eq!(reported(&both.events).last().map(String::as_str), Some("5.0 cluster two-primaries-begin"));
@@ -236,17 +236,17 @@ fn a_standby_that_replays_only_the_archive_need_not_stream() {
 #[test]
 fn a_member_that_never_left_is_not_back() {
     let stayed = Story::healthy().applied(0.0, "pg1").reverted(5.0, "pg1").rest(6.0, "pg1", "primary");
-    assert_eq!(metrics(&stayed.events).member_back_s, None);
+    assert_eq!(course(&stayed.events).member_back_s, None);
     let short = Story::healthy().applied(0.0, "pg1").silent(2.0, "pg1").reverted(5.0, "pg1");
-    assert_eq!(metrics(&short.events).member_back_s, None);
-    let back = metrics(&short.rest(8.0, "pg1", "primary").events);
+    assert_eq!(course(&short.events).member_back_s, None);
+    let back = course(&short.rest(8.0, "pg1", "primary").events);
     assert_eq!((back.member_back_s, back.member_back_after_revert_s), (Some(8.0), Some(3.0)));
 }
 
 #[test]
 fn a_member_that_an_action_was_done_to_is_back_after_the_last_one() {
     let back = |story: &Story| {
-        let numbers = metrics(&story.events);
+        let numbers = course(&story.events);
         (numbers.member_back_s, numbers.member_back_after_revert_s)
     };
     let killed = Story::healthy().acted(0.0, 0.5, "pg2");
@@ -269,7 +269,7 @@ fn a_member_that_an_action_was_done_to_is_back_after_the_last_one() {
 #[test]
 fn a_leader_that_takes_the_key_back_is_no_new_leader() {
     let story = Story::healthy().applied(0.0, "pg1").leader(20.0, None).leader(21.0, Some("pg1"));
-    let numbers = metrics(&story.events);
+    let numbers = course(&story.events);
     assert_eq!((numbers.leader_lost_s, numbers.new_leader_s), (Some(20.0), None));
 }
 
@@ -400,7 +400,7 @@ proptest! {
         // Only events of the same moment keep their order: nothing else shows which came first.
         shuffled.sort_by_key(|(event, key)| (*key % 7, event.boot_ns));
         let shuffled: Vec<_> = shuffled.into_iter().map(|(event, _)| event).collect();
-        prop_assert_eq!(metrics(&shuffled), metrics(&events));
+        prop_assert_eq!(course(&shuffled), course(&events));
         prop_assert_eq!(reported(&shuffled), reported(&events));
     }
 

@@ -18,6 +18,7 @@ use netsplit_spec::{
     policy::Roles,
     system::SystemKind,
 };
+use netsplit_protocol::events::RunMethod;
 
 /// The last known state of everything. A map has no entry for what was not seen yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -70,8 +71,7 @@ pub struct View {
     pub standby_cluster: bool,
     /// The hosts from which a standby cluster streams. Empty if it replays only an archive.
     pub sources: Vec<IpAddr>,
-    /// The revision of the record, or 0 if it names none. `None` in a live view.
-    pub revision: Option<u32>,
+    pub(crate) method: RunMethod,
     /// What Kubernetes says, if the nodes are pods.
     pub kubernetes: KubernetesView,
 }
@@ -82,7 +82,7 @@ impl View {
         matches!(
             kind,
             EventKind::Environment
-                | EventKind::Revision
+                | EventKind::Method
                 | EventKind::LeaderKey
                 | EventKind::Role
                 | EventKind::Writable
@@ -120,9 +120,8 @@ impl View {
             Observation::Environment(on) => {
                 self.kind = on.after.kind();
                 self.set_up(&on.after.patroni);
-                self.revision.get_or_insert(0);
             }
-            Observation::Revision(revision) => self.revision = Some(revision.after.number),
+            Observation::Method(method) => self.method = method.after.clone(),
             Observation::List(list) => {
                 // Without a leader, the list does not show what kind of cluster it is.
                 let mut roles = list.after.0.members.values().map(|member| member.role.as_str());

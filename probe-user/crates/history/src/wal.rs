@@ -25,7 +25,7 @@ pub struct Wal {
 pub(crate) struct NodeWal {
     /// What it has received, or has written as a primary.
     pub(crate) received: Positions,
-    /// What it has replayed as a standby. An old record has none.
+    /// What it has replayed as a standby. Empty if netsplit did not ask.
     pub(crate) replayed: Positions,
     /// The changes of how it replays.
     replay_modes: Vec<(BootInstant, ReplayMode)>,

@@ -160,3 +160,9 @@ pub fn in_order(events: &[Event]) -> Vec<&Event> {
     ordered.sort_by_key(|event| event.boot_ns);
     ordered
 }
+
+/// Returns the events before a moment.
+pub fn before<'event>(ordered: &[&'event Event], at: BootInstant) -> impl Iterator<Item = &'event Event> {
+    ordered.iter().copied().take_while(move |event| event.boot_ns < at)
+}
+

@@ -9,9 +9,10 @@ use crate::{
     system,
 };
 use netsplit_check::verdict::{RuleResult, RunResult, RunVerdict};
-use netsplit_history::{ClientResult, Metrics};
+use netsplit_history::{ClientResult, Course};
 use netsplit_scenario::{ExpectationVerdict, Judgement};
 use netsplit_spec::proof::{Edge, EdgeVerdict};
+use netsplit_history::{FigureKind, Figures};
 
 /// Returns the numbers of one run.
 pub fn exposition(result: &RunResult) -> Exposition {
@@ -122,48 +123,48 @@ fn about(out: &mut Exposition, runs: &Runs<'_>) {
 }
 
 /// A number of a run: its name, its help text, and the function that reads it.
-type RunNumber = (&'static str, &'static str, fn(&Metrics) -> Option<f64>);
+type RunNumber = (&'static str, &'static str, fn(&Figures) -> Option<f64>);
 
 const SECONDS: [RunNumber; 14] = [
     ("run_unreplicated", "The longest time for which an acknowledged write had reached no standby.", |of| {
-        of.unreplicated_s
+        of.value(FigureKind::Unreplicated)
     }),
     ("run_read_outage", "The longest time in which a client got no answer to its reads.", |of| {
-        of.read_outage_s
+        of.value(FigureKind::ReadOutage)
     }),
     (
         "run_stranded",
         "The longest time in which the clients in one location could not write while others could.",
-        |of| of.stranded_s,
+        |of| of.value(FigureKind::Stranded),
     ),
     ("run_detection", "From the start of the fault to the first reaction of the cluster.", |of| {
-        of.detection_s
+        of.course.detection_s
     }),
-    ("run_leader_lost", "From the start of the fault until the leader no longer led.", |of| of.leader_lost_s),
-    ("run_new_leader", "From the start of the fault until another node led.", |of| of.new_leader_s),
+    ("run_leader_lost", "From the start of the fault until the leader no longer led.", |of| of.course.leader_lost_s),
+    ("run_new_leader", "From the start of the fault until another node led.", |of| of.course.new_leader_s),
     ("run_writes_stopped", "From the start of the fault until no write was acknowledged any more.", |of| {
-        of.writes_stopped_s
+        of.course.writes_stopped_s
     }),
     ("run_writes_back", "From the start of the fault to the first acknowledged write after that.", |of| {
-        of.writes_back_s
+        of.course.writes_back_s
     }),
     ("run_member_back", "From the start of the fault until all nodes took part again.", |of| {
-        of.member_back_s
+        of.course.member_back_s
     }),
     ("run_member_back_after_revert", "The same, from the last revert or action.", |of| {
-        of.member_back_after_revert_s
+        of.course.member_back_after_revert_s
     }),
     ("run_write_outage_longest", "The longest time without an acknowledged write.", |of| {
-        of.write_outage_longest_s
+        of.course.write_outage_longest_s
     }),
     ("run_two_writable_primaries", "How long two nodes would have accepted writes.", |of| {
-        of.two_writable_primaries_s
+        of.course.two_writable_primaries_s
     }),
     ("run_streaming_lost", "From the start of the fault until a standby no longer streamed.", |of| {
-        of.streaming_lost_s
+        of.course.streaming_lost_s
     }),
     ("run_session_hung", "The longest time that an open session got neither an answer nor an end.", |of| {
-        of.clients.session_hung_s
+        of.course.clients.session_hung_s
     }),
 ];
 
@@ -171,7 +172,7 @@ fn seconds(out: &mut Exposition, runs: &Runs<'_>) {
     let kind = runs.first().map_or_default(|(_, run)| system::kind_of(run));
     for (name, help, number) in SECONDS {
         let help = system::of(kind).help(name).unwrap_or(help);
-        let samples = runs.iter().filter_map(|(labels, run)| Some((labels.clone(), number(&run.metrics)?)));
+        let samples = runs.iter().filter_map(|(labels, run)| Some((labels.clone(), number(&run.figures)?)));
         out.gauge(name, Some(Unit::Seconds), help, samples);
     }
 }
@@ -179,7 +180,7 @@ fn seconds(out: &mut Exposition, runs: &Runs<'_>) {
 /// Adds the failures that clients of the affected nodes saw.
 fn clients(out: &mut Exposition, runs: &Runs<'_>) {
     let met = runs.iter().flat_map(|(labels, run)| {
-        let met = system::failures(&run.metrics).into_iter().flat_map(|(service, seconds)| {
+        let met = system::failures(&run.figures.course).into_iter().flat_map(|(service, seconds)| {
             ["timeouts", "refusals", "resets"]
                 .into_iter()
                 .zip(seconds)
@@ -191,7 +192,7 @@ fn clients(out: &mut Exposition, runs: &Runs<'_>) {
     });
     out.gauge("run_clients_met", Some(Unit::Seconds), "How long new connections and requests met that.", met);
     let ended = runs.iter();
-    let ended = ended.filter_map(|(labels, run)| Some((labels.clone(), run.metrics.clients.sessions_ended?)));
+    let ended = ended.filter_map(|(labels, run)| Some((labels.clone(), run.figures.course.clients.sessions_ended?)));
     out.counter(
         "run_sessions_ended",
         None,
@@ -204,9 +205,9 @@ fn clients(out: &mut Exposition, runs: &Runs<'_>) {
 type Counted = [(&'static str, Option<u64>); 3];
 
 fn writes(out: &mut Exposition, runs: &Runs<'_>) {
-    let samples = |label: &'static str, of: fn(&Metrics) -> Counted| {
+    let samples = |label: &'static str, of: fn(&Course) -> Counted| {
         let counts = runs.iter().flat_map(move |(labels, run)| {
-            let each = of(&run.metrics).into_iter();
+            let each = of(&run.figures.course).into_iter();
             each.filter_map(move |(word, number)| Some((with(labels, [(label, word.to_owned())]), number?)))
         });
         counts.collect::<Vec<_>>()

@@ -21,6 +21,8 @@ pub(crate) enum Behind {
     Events(EventKind),
     /// The writes of `app` with this outcome.
     Writes(WriteOutcome),
+    /// The writes of all other clients.
+    OtherWrites,
     /// The events that caused the changes of these kinds.
     Changes(&'static [TransitionKind]),
     /// The writes at the ends of the longest outage.

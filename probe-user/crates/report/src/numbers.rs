@@ -5,7 +5,7 @@ use crate::{
     system,
 };
 use netsplit_check::verdict::RunResult;
-use netsplit_history::{Metrics, TransitionKind};
+use netsplit_history::{FigureKind, Figures, TransitionKind};
 use netsplit_protocol::events::{EventKind, WriteOutcome};
 use netsplit_spec::system::SystemFacts;
 
@@ -14,11 +14,11 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
     let (of_servers, at_the_end) = system::of(system::kind_of(result)).numbers(result);
     let facts = result.environment.as_ref().and_then(|on| on.system.as_ref());
     let mut table = Rows { rows: Vec::new(), facts };
-    table.add_roles_and_outage(&result.metrics);
+    table.add_roles_and_outage(&result.figures);
     table.rows.extend(of_servers);
-    table.add_writes(&result.metrics);
-    table.add_other_clients(&result.metrics);
-    table.add_speed(&result.metrics);
+    table.add_writes(&result.figures);
+    table.add_other_clients(&result.figures);
+    table.add_speed(&result.figures);
     table.rows.extend(at_the_end);
     table.rows
 }
@@ -51,50 +51,50 @@ impl Rows<'_> {
         self.add(name, seconds(at_s), Behind::Moment(at_s), needs);
     }
 
-    fn add_roles_and_outage(&mut self, metrics: &Metrics) {
-        let [outage, ..] = OF_FIGURES;
-        self.add_moment("cluster reacted", metrics.detection_s, ROLES);
-        self.add_moment("leader lost", metrics.leader_lost_s, ROLES);
-        self.add_moment("new leader", metrics.new_leader_s, ROLES);
-        self.add_moment("writes stopped", metrics.writes_stopped_s, CLIENT);
-        self.add_moment("first write back", metrics.writes_back_s, CLIENT);
-        self.add(outage, seconds(metrics.longest_outage_s()), Behind::LongestOutage, CLIENT);
-        self.add_moment("node out of service", metrics.member_lost_s, ROLES);
-        self.add_moment("node back in service", metrics.member_back_s, ROLES);
-        let back = Behind::AfterRevert(metrics.member_back_s);
-        self.add("node back after revert", seconds(metrics.member_back_after_revert_s), back, ROLES);
+    fn add_roles_and_outage(&mut self, figures: &Figures) {
+        let ([outage, ..], course) = (OF_FIGURES, &figures.course);
+        self.add_moment("cluster reacted", course.detection_s, ROLES);
+        self.add_moment("leader lost", course.leader_lost_s, ROLES);
+        self.add_moment("new leader", course.new_leader_s, ROLES);
+        self.add_moment("writes stopped", course.writes_stopped_s, CLIENT);
+        self.add_moment("first write back", course.writes_back_s, CLIENT);
+        self.add(outage, seconds(figures.longest_stop_s()), Behind::LongestOutage, CLIENT);
+        self.add_moment("node out of service", course.member_lost_s, ROLES);
+        self.add_moment("node back in service", course.member_back_s, ROLES);
+        let back = Behind::AfterRevert(course.member_back_s);
+        self.add("node back after revert", seconds(course.member_back_after_revert_s), back, ROLES);
     }
 
-    fn add_writes(&mut self, metrics: &Metrics) {
-        let [_, lost, split_brain] = OF_FIGURES;
+    fn add_writes(&mut self, figures: &Figures) {
+        let ([_, lost, split_brain], course) = (OF_FIGURES, &figures.course);
         let two = Behind::Changes(&[TransitionKind::TwoPrimariesBegin, TransitionKind::TwoPrimariesEnd]);
-        self.add(split_brain, seconds(metrics.two_writable_primaries_s), two, WRITABLE);
+        self.add(split_brain, seconds(course.two_writable_primaries_s), two, WRITABLE);
         for (name, number, outcome) in [
-            ("writes acknowledged", metrics.writes_acknowledged, WriteOutcome::Acknowledged),
-            ("write attempts failed", metrics.writes_failed, WriteOutcome::Failed),
-            ("writes with an unknown result", metrics.writes_unknown, WriteOutcome::Unknown),
+            ("writes acknowledged", course.writes_acknowledged, WriteOutcome::Acknowledged),
+            ("write attempts failed", course.writes_failed, WriteOutcome::Failed),
+            ("writes with an unknown result", course.writes_unknown, WriteOutcome::Unknown),
         ] {
             self.add(name, count(number), Behind::Writes(outcome), CLIENT);
         }
         let found = Behind::Events(EventKind::RowsFound);
-        let number = metrics.lost_writes().map_or(NOTHING.to_owned(), |lost| lost.to_string());
+        let number = figures.lost_writes.value.map_or(NOTHING.to_owned(), |lost| lost.to_string());
         self.add(lost, number, found, READING);
-        self.add("writes duplicated", count(metrics.writes_duplicated), found, READING);
+        self.add("writes duplicated", count(course.writes_duplicated), found, READING);
     }
 
-    fn add_other_clients(&mut self, metrics: &Metrics) {
-        let all = metrics.all_clients.clone().unwrap_or_default();
-        let [kept, writes, reads] =
-            [EventKind::RowsKept, EventKind::ClientWrite, EventKind::ClientRead].map(Behind::Events);
-        self.add("lost by all clients", count(all.lost_writes_anywhere), kept, READING);
-        self.add("longest wait of any client", seconds(all.outage_anywhere_s), writes, CLIENT);
-        self.add("partial outage", seconds(metrics.stranded_s), writes, CLIENT);
-        self.add("clients could not read", seconds(metrics.read_outage_s), reads, READING);
-        self.add("stalest read", seconds(all.stalest_read_s), reads, READING);
+    fn add_other_clients(&mut self, figures: &Figures) {
+        let all = figures.all_clients.unwrap_or_default();
+        let [kept, reads] = [EventKind::RowsKept, EventKind::ClientRead].map(Behind::Events);
+        let writes = Behind::OtherWrites;
+        self.add("lost by all clients", count(all.lost_writes), kept, READING);
+        self.add("longest wait of any client", seconds(all.outage_s), writes, CLIENT);
+        self.add("partial outage", seconds(figures.value(FigureKind::Stranded)), writes, CLIENT);
+        self.add("clients could not read", seconds(figures.value(FigureKind::ReadOutage)), reads, READING);
+        self.add("stalest read", seconds(figures.value(FigureKind::StaleReads)), reads, READING);
     }
 
-    fn add_speed(&mut self, metrics: &Metrics) {
-        let (speed, writes) = (metrics.under_the_fault, Behind::Writes(WriteOutcome::Acknowledged));
+    fn add_speed(&mut self, figures: &Figures) {
+        let (speed, writes) = (figures.speed_of_app, Behind::Writes(WriteOutcome::Acknowledged));
         let rate = speed.map_or(NOTHING.to_owned(), |speed| speed.per_second.to_string());
         let (median, p99) = speed.map_or((None, None), |speed| (speed.median_ms, speed.p99_ms));
         self.add("writes a second under the fault", rate, writes, CLIENT);

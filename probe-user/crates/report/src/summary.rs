@@ -330,7 +330,7 @@ fn fencings_without_a_line(result: &RunResult, why: &[Explanation<'_>]) -> Vec<(
 
 fn unreachable_holder(result: &RunResult) -> Option<(Tone, String)> {
     let is_harmless = result.figures.two_holders.as_ref()?.value == Some(0.0);
-    if !is_harmless || result.metrics.two_holders.is_empty() {
+    if !is_harmless || result.figures.course.two_holders.is_empty() {
         return None;
     }
     Some((Tone::Step, "A second machine held the virtual address, but a cut had isolated it.".to_owned()))

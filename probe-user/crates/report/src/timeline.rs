@@ -173,7 +173,7 @@ fn role(from: &str, to: &str) -> (Tone, String) {
 /// Returns a sentence for each time in which two nodes accepted writes, two machines held a virtual address, or Kubernetes took two pods for
 /// the primary.
 pub(super) fn together(result: &RunResult) -> Vec<String> {
-    let windows = result.metrics.two_writable_primaries.as_deref().unwrap_or_default();
+    let windows = result.figures.course.two_writable_primaries.as_deref().unwrap_or_default();
     let mut lines: Vec<_> =
         windows.iter().map(|it| format!("Two nodes were writable: {}.", lasting(it, in_seconds))).collect();
     lines.extend(
@@ -182,11 +182,11 @@ pub(super) fn together(result: &RunResult) -> Vec<String> {
             .filter(|_| !windows.is_empty())
             .map(str::to_owned),
     );
-    for TwoHolders { address, held } in &result.metrics.two_holders {
+    for TwoHolders { address, held } in &result.figures.course.two_holders {
         lines
             .push(format!("Two machines held the virtual address {address}: {}.", lasting(held, in_seconds)));
     }
-    for time in &result.metrics.two_pods {
+    for time in &result.figures.course.two_pods {
         let (what, when) = (kubernetes::heading(time.mark), lasting(&time.held, in_short_seconds));
         lines.push(format!(
             "{what}: {when}. This alone is no split brain: it does not say which nodes accepted writes."

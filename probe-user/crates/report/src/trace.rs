@@ -17,6 +17,9 @@ pub(crate) fn of_transition<'e>(ordered: &[&'e Event], transition: &Transition) 
         TransitionKind::CutHit => from(at - Duration::from_secs(1))
             .find(|event| event.node.as_deref() == node && hits(event).any(|hit| hit.first == Some(at))),
         TransitionKind::WritesStopped => from(at).find(|event| attempt(event) == Some(at)),
+        TransitionKind::WritesBack => {
+            from(at).take_while(|event| event.boot_ns == at).find(|event| event.write_by(APP).is_some())
+        }
         what => {
             let of_pods = kubernetes::place(what).map(|(_, kind)| kind);
             let is_cause =
@@ -53,13 +56,12 @@ fn kinds(what: TransitionKind) -> &'static [EventKind] {
         | TransitionKind::TwoHoldersEnd => &[EventKind::Addresses],
         TransitionKind::KubernetesUnknown => &[EventKind::KubernetesUnseen],
         TransitionKind::KubernetesKnown => &[EventKind::Pod, EventKind::Service],
-        TransitionKind::WritesStopped | TransitionKind::WritesBack => &[EventKind::Write],
         _ => &[],
     }
 }
 
 /// Returns the event for a moment that a report names: that of a transition at this time, else any event in the same millisecond,
-/// if possible not a write.
+/// if possible not a write of `app`.
 pub(crate) fn of_moment<'e>(
     ordered: &[&'e Event],
     zero: Zero,
@@ -78,5 +80,6 @@ pub(crate) fn of_moment<'e>(
     let later =
         &ordered[ordered.partition_point(|event| seconds(event) < at_s && !is_then(seconds(event)))..];
     let then = &later[..later.partition_point(|event| is_then(seconds(event)))];
-    then.iter().find(|event| event.kind() != EventKind::Write).or(then.first()).copied()
+    let mut recorded = then.iter().filter(|event| event.line.is_some());
+    recorded.clone().find(|event| event.write_by(APP).is_none()).or(recorded.next()).copied()
 }

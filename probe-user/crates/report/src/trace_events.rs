@@ -93,7 +93,7 @@ pub fn trace_events(result: &RunResult, events: &[Event]) -> Result<String, Repo
     });
     let other_data = json!({
         "scenario": result.scenario, "run": result.id, "title": result.title, "verdict": result.verdict,
-        "zero_us": clock.microseconds(0.0), "zero": result.metrics.zero,
+        "zero_us": clock.microseconds(0.0), "zero": result.figures.course.zero,
     });
     directory::json(&Trace { events: trace_events, display_time_unit: "ms", other_data })
 }
@@ -118,7 +118,7 @@ impl Clock {
 /// Returns the events that concern all lanes: the run's zero, and each band.
 fn run(lanes: &Lanes, clock: Clock, result: &RunResult) -> Vec<TraceEvent> {
     let mut events = named(RUN, 0, "process", &format!("Run of {}", result.scenario), 0).to_vec();
-    if result.metrics.zero.is_some() {
+    if result.figures.course.zero.is_some() {
         let zero = TraceEvent {
             scope: Some("g"),
             ..plain("the start of the fault", "zero", Phase::Instant, RUN, 0)

@@ -15,7 +15,8 @@ use std::{
 
 use crate::{folder::create_record, journal::read_line};
 use netsplit_base::threads::lock;
-use netsplit_protocol::events::{Event, EventSink};
+use netsplit_history::rows_found_events;
+use netsplit_protocol::events::{Event, EventSink, migrate};
 use netsplit_spec::secrets::Secrets;
 
 /// The name of the events file in a run directory.
@@ -91,6 +92,8 @@ impl Recorder {
             move || {
                 let mut log = EventsFile { lines: BufWriter::new(file), secrets, failure: None, failed };
                 record_until_end(&receiver, &kept, &ending, &mut log);
+                add_rows_found(&kept, |event| log.write(event));
+                log.flush();
                 log.failure.map_or(Ok(()), |source| Err(RecordError::Write { path, source }))
             }
         });
@@ -156,6 +159,9 @@ impl Recorder {
 
     /// Returns all events without secrets, in the order of arrival, and whether the file has them.
     pub(crate) fn into_events(mut self) -> (Vec<Event>, Result<(), RecordError>) {
+        if self.writer.is_none() {
+            add_rows_found(&self.kept, |_| {});
+        }
         let written = self.end();
         let events = std::mem::take(&mut *lock(&self.kept));
         (events.into_iter().map(|event| event.masked(&self.secrets)).collect(), written)
@@ -241,13 +247,22 @@ fn record_until_end(
     }
 }
 
+/// Adds the events `rows-found` for the readers of the record. They follow from its other events.
+fn add_rows_found(kept: &Mutex<Vec<Event>>, mut write: impl FnMut(&Event)) {
+    let events = rows_found_events(&lock(kept));
+    for event in events {
+        write(&event);
+        keep(kept, event);
+    }
+}
+
 fn keep(kept: &Mutex<Vec<Event>>, mut event: Event) {
     let mut kept = lock(kept);
     event.line = Some(kept.len() + 1);
     kept.push(event);
 }
 
-/// Reads an events file, and sorts the events by the boot clock.
+/// Reads an events file of any release, migrates it, and sorts the events by the boot clock.
 ///
 /// A SIGKILL can leave an incomplete last line, which is skipped with a warning. Any other line that is not an event is an error
 /// with its line number.
@@ -265,7 +280,7 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
             Err(source) => return Err(failed(source)),
         }
         match serde_json::from_slice(&text) {
-            Ok(event) => events.push(Event { line: Some(line), ..Event::decoded(event) }),
+            Ok(event) => events.push(Event { line: Some(line), ..event }),
             Err(_) if text.trim_ascii().is_empty() => {}
             Err(error) if !text.ends_with(b"\n") => {
                 tracing::warn!(path = %path.display(), line, %error, "the last event is incomplete and was \
@@ -276,6 +291,7 @@ pub fn read_events(path: &Path) -> Result<Vec<Event>, RecordError> {
             }
         }
     }
+    migrate(&mut events);
     events.sort_by_key(|event| event.boot_ns);
     Ok(events)
 }

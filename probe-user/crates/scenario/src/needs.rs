@@ -184,6 +184,7 @@ impl Check {
         match self {
             Self::LeaderLost(window)
             | Self::NewLeader(window)
+            | Self::Fenced(_, window)
             | Self::MemberBack(window)
             | Self::WritesBack(window)
             | Self::Seen(_, Timing::Within(window)) => of_window(window),
@@ -207,7 +208,7 @@ impl Check {
                 .filter_map(|it| if let Amount::Time(span) = it { Some(span) } else { None })
                 .collect(),
             Self::LeaderIs(_)
-            | Self::WritesContinue
+            | Self::WritesContinue { .. }
             | Self::WritesLost { .. }
             | Self::Timeline { .. }
             | Self::LogLacks(_) => Vec::new(),
@@ -276,14 +277,12 @@ impl PreparedScenario {
             mistakes.extend(first_lack(&step_in_words(number, step), &needs, &spans, cluster));
         }
         for expectation in self.expectations_for(cluster) {
-            let Expectation { name, check, fenced, .. } = expectation;
+            let Expectation { name, check, .. } = expectation;
             let part = format!("the expectation `{name}`");
-            let mut needs = check.needs();
-            if fenced.is_some() {
-                needs = [Needs::Nothing, of_roles(expectation.node())];
+            if matches!(check, Check::Fenced(..)) {
                 mistakes.extend(lack_of_fencing(&part, cluster));
             }
-            mistakes.extend(first_lack(&part, &needs, &check.spans(), cluster));
+            mistakes.extend(first_lack(&part, &check.needs(), &check.spans(), cluster));
         }
         mistakes.extend(self.unknown_groups(cluster));
         mistakes.extend(self.unknown_ports(cluster));

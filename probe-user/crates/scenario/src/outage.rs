@@ -84,12 +84,9 @@ impl<'s> Schedule<'s> {
 
     /// Returns the longest outage that a condition allows. `None` if it does not limit every outage.
     fn outage_limit(&self, expectation: &Expectation) -> Option<Duration> {
-        if let Some(span) = &expectation.unless_address_moves {
-            return self.deadline(&TimeOrigin::Hit, span);
-        }
         match &expectation.check {
-            Check::WritesContinue => Some(WRITE_PAUSE),
-            Check::WritesStop { at_most: Some(span), .. } => self.deadline(&TimeOrigin::Hit, span),
+            Check::WritesContinue { unless_address_moves: None } => Some(WRITE_PAUSE),
+            Check::WritesContinue { unless_address_moves: Some(span) } | Check::WritesStop { at_most: Some(span), .. } => self.deadline(&TimeOrigin::Hit, span),
             Check::WritesBack(window) => {
                 let last_fault = self.steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
                 // A later fault may stop writes again.

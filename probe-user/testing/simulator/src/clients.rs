@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use netsplit_protocol::events::{
-    ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NamedWrite, NodeRole, Source, Watched,
+    ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NodeRole, Source, Watched,
     Writable, WriteOutcome,
 };
 use netsplit_spec::{
@@ -232,14 +232,8 @@ impl Client {
             self.report_slowness(out);
             self.slow_since = Some(out.now);
         }
-        let write = ClientWrite { id, outcome, took_ms: out.now - begin, pooled: false, error };
-        if self.plan.name == APP {
-            out.tell(self.host(), result.ok(), Source::Client, write);
-        } else {
-            let named =
-                NamedWrite { client: self.plan.name.clone(), session: self.plan.sessions[session], write };
-            out.tell(self.host(), result.ok(), Source::Client, named);
-        }
+        let write = ClientWrite::new(&self.plan.name, self.plan.sessions[session], id, outcome, out.now - begin);
+        out.tell(self.host(), result.ok(), Source::Client, ClientWrite { error, ..write });
     }
 
     /// Reports a node as writable from the end of one acknowledged write to the beginning of the last one.

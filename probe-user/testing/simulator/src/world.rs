@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use netsplit_protocol::{
     cut::CutStatus,
     events::{
-        EndedBy, EventSink, FaultEnded, LastingFault, Reverted, Rows, RowsFound, RowsKept, Source,
+        EndedBy, EventSink, FaultEnded, LastingFault, Reverted, Rows, RowsKept, Source,
         TableRemoved,
     },
 };
@@ -293,11 +293,8 @@ impl World {
         let (state, app) = (self.cluster.state, &self.clients.0[0]);
         let can_read = state.is_available && !app.has_ended && !self.out.is_lost(OBSERVER);
         let Some(leader) = state.leader.filter(|_| can_read) else { return };
-        let own: Vec<_> =
-            self.cluster.rows(leader).filter(|(client, _)| *client == 0).map(|(_, id)| id).collect();
         let named = |(client, id): (usize, u64)| (self.clients.0[client].plan.name.as_str(), [id, id]);
         let rows: Rows = self.cluster.rows(leader).map(named).collect();
-        self.out.tell(OBSERVER, Some(leader), Source::Client, RowsFound::of(&app.acknowledged, &own));
         self.out.tell(
             OBSERVER,
             Some(leader),

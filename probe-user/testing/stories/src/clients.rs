@@ -2,7 +2,7 @@
 
 use crate::{FAST, NODES, Story, boot, milliseconds, written};
 use netsplit_history::{History, in_order, zero};
-use netsplit_protocol::events::{ClientRead, ClientReady, ClientWrite, NamedWrite, RowsKept, Source};
+use netsplit_protocol::events::{ClientRead, ClientReady, ClientWrite, RowsKept, Source};
 use netsplit_spec::{
     clients::{APP, NEW_CONNECTIONS, READER, Session},
     cluster::{Inventory, Node, Target},
@@ -32,9 +32,9 @@ impl Story {
     /// Adds a write that ends at `at` after `took` seconds.
     pub fn other_write(self, client: &str, node: &str, at: f64, took: f64, outcome: &str) -> Self {
         let session = if client == NEW_CONNECTIONS { Session::New } else { Session::Kept };
-        let (id, outcome) = (self.events.len() as u64, written(outcome));
-        let write = ClientWrite { id, outcome, took_ms: milliseconds(took), pooled: false, error: None };
-        self.tell(at, node, Source::Client, NamedWrite { client: client.to_owned(), session, write })
+        let (id, outcome) = (self.told() as u64, written(outcome));
+        let write = ClientWrite::new(client, session, id, outcome, milliseconds(took));
+        self.tell(at, node, Source::Client, write)
     }
 
     /// Adds an acknowledged write every half second.
@@ -50,9 +50,9 @@ impl Story {
     /// Adds a read that sees the rows of `app` up to this one, and those that others had written by then.
     pub fn read(self, at: f64, node: &str, last: u64) -> Self {
         let until =
-            self.events.iter().find(|it| it.after::<ClientWrite>().is_some_and(|write| write.id == last));
+            self.events.iter().find(|it| it.write_by(APP).is_some_and(|write| write.id == last));
         let then = self.events.iter().filter(|it| until.is_some_and(|until| it.boot_ns <= until.boot_ns));
-        let others = then.filter_map(|it| it.after::<NamedWrite>()).map(|it| (&*it.client, [it.write.id; 2]));
+        let others = then.filter_map(|it| it.after::<ClientWrite>()).filter(|it| it.client != APP).map(|it| (&*it.client, [it.id; 2]));
         let rows = Some(others.chain([(APP, [1, last])]).collect());
         self.tell(
             at,

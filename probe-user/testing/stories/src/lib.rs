@@ -19,13 +19,14 @@ use netsplit_protocol::events::{
     Acted, Applied, Change, Checkpoint, ClientWrite, ClusterMember, ClusterView, Environment, Event,
     EventKind, Gap, GapCause, HitSummary, Inside, InsideState, LeaderKey, LogEntry, MemberKey, MemberList,
     Observation, OfKind, PortState, RestState, Reverted, RowsFound, ServerProcess, ServerState, Source,
-    Standbys, StepMark, Streaming, Watched,
+    Standbys, StepMark, Streaming, Watched, migrate,
 };
 use netsplit_spec::{
     cluster::{PatroniSetup, Target, Timings},
     policy::{Action, PlannedRule},
     proof::{EdgeProbe, PlannedEdge, PlannedProbe, ProbeKind, ProbeMet, RuleId},
 };
+use netsplit_spec::clients::{APP, Session};
 
 /// The id of every cut.
 const CUT: &str = "c0ffee";
@@ -37,7 +38,7 @@ pub const NODES: [&str; 3] = ["pg1", "pg2", "pg3"];
 
 pub const FAST: Timings = Timings { ttl: 20, loop_wait: 1, retry_timeout: 3 };
 
-/// Events in the order in which a test adds them.
+/// Events in the order in which a test adds them. They are read like a stored record: those that the migration supplies come first.
 #[must_use]
 #[derive(Clone, Debug, Default)]
 pub struct Story {
@@ -105,8 +106,21 @@ impl Story {
         let wall = Timestamp::from_second(1_790_000_000).expect("a year after 2000")
             + SignedDuration::from_nanos(i64::try_from(boot_ns.ns).expect("a short story"));
         let node = (!node.is_empty()).then(|| node.to_owned());
-        let line = Some(self.events.len() + 1);
+        let line = Some(self.told() + 1);
+        let is_routine = matches!(&observation, Observation::Write(write) if write.after.error.is_none());
         self.events.push(Event { wall, boot_ns, node, source, observation, line });
+        if is_routine && line > Some(1) { self } else { self.migrated() }
+    }
+
+    /// Returns the number of events that the test has added.
+    fn told(&self) -> usize {
+        self.events.len() - self.events.iter().take_while(|event| event.line.is_none()).count()
+    }
+
+    /// Replaces the events that the migration has supplied so far.
+    fn migrated(mut self) -> Self {
+        self.events.drain(..self.events.len() - self.told());
+        migrate(&mut self.events);
         self
     }
 
@@ -146,7 +160,7 @@ impl Story {
 
     pub fn without(mut self, dropped: impl Fn(&Event) -> bool) -> Self {
         self.events.retain(|event| !dropped(event));
-        self
+        self.migrated()
     }
 
     /// Returns the cluster's state at the end.
@@ -315,7 +329,7 @@ impl Story {
     pub fn write(mut self, at: f64, took: f64, outcome: &str) -> Self {
         self.writes += 1;
         let (id, outcome) = (self.writes, written(outcome));
-        let write = ClientWrite { id, outcome, took_ms: milliseconds(took), pooled: false, error: None };
+        let write = ClientWrite::new(APP, Session::Kept, id, outcome, milliseconds(took));
         self.tell(at, "", Source::Client, write)
     }
 

@@ -84,7 +84,7 @@ impl PolledRows {
         };
         let at_least = acknowledged(missing.acknowledged, last.began);
         let at_most = acknowledged(received.began, last.acknowledged + failover / 2);
-        let reported = usize::try_from(run.metrics.writes_lost.unwrap()).unwrap();
+        let reported = usize::try_from(run.metrics.course.writes_lost.unwrap()).unwrap();
         assert!(at_least > 0, "netsplit's client wrote to the isolated primary, too");
         assert!(
             (at_least..=at_most).contains(&reported),

@@ -39,16 +39,16 @@ fn by_tcp_the_primary_is_lost_and_two_nodes_are_writable() {
     second_try::if_spoiled(&judged, RunVerdict::Pass);
     assert_eq!((output.code, judged.verdict), (Some(0), RunVerdict::Pass), "{:#?}", judged.expectations);
     assert!(output.out.lines().chain(output.err.lines()).count() <= 60, "the demo is too long: {output:?}");
-    assert!(judged.metrics.two_writable_primaries_s.is_some_and(|seconds| seconds > 5.0));
+    assert!(judged.metrics.course.two_writable_primaries_s.is_some_and(|seconds| seconds > 5.0));
     assert!(!cluster.has_datapath());
 
     // The numbers agree with those of an independent poller.
     let ((lost, new), (stopped, back)) = (seen.leader_lost_and_new(), seen.writes_stopped_and_back());
-    lost.confirm("the lost leader", judged.metrics.leader_lost_s);
-    new.confirm("the new leader", judged.metrics.new_leader_s);
-    stopped.confirm("the last write", judged.metrics.writes_stopped_s);
-    back.confirm("the next write", judged.metrics.writes_back_s);
-    seen.two_writable().confirm("two writable primaries", judged.metrics.two_writable_primaries_s);
+    lost.confirm("the lost leader", judged.metrics.course.leader_lost_s);
+    new.confirm("the new leader", judged.metrics.course.new_leader_s);
+    stopped.confirm("the last write", judged.metrics.course.writes_stopped_s);
+    back.confirm("the next write", judged.metrics.course.writes_back_s);
+    seen.two_writable().confirm("two writable primaries", judged.metrics.course.two_writable_primaries_s);
 
     // If the cluster does not suit the scenario, the run ends with an error that names the fix. Nothing is cut before.
     let (code, refused) =

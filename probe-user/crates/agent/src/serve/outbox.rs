@@ -165,8 +165,8 @@ impl Outbox {
 /// Returns whether a line is a client's operation or a line of a log. An observer reports only changes, so without one of those, the record
 /// would have a wrong state also after the gap.
 fn can_be_dropped(line: &FromAgent) -> bool {
-    use EventKind::{ClientRead, ClientWrite, Log, Write};
-    matches!(line, FromAgent::Event(_, event) if matches!(event.kind(), Write | ClientWrite | ClientRead | Log))
+    use EventKind::{ClientRead, Log, Write};
+    matches!(line, FromAgent::Event(_, event) if matches!(event.kind(), Write | ClientRead | Log))
 }
 
 #[cfg(test)]

@@ -69,10 +69,6 @@ impl Run<'_> {
         look_ups: &[(&Event, &NameLookUp)],
     ) -> bool {
         let Some(writer) = self.writer_of(client, write) else { return false };
-        if look_ups.is_empty() {
-            // An older record has no such events.
-            return writer.error_of(write).is_some_and(ClientWrite::is_failed_look_up);
-        }
         let earlier = look_ups.partition_point(|(event, _)| event.boot_ns <= write.end);
         for (_, look_up) in look_ups[..earlier].iter().rev() {
             if look_up.client == writer.name && look_up.session == write.session {

@@ -82,7 +82,7 @@ impl Run<'_> {
         }
     }
 
-    /// Returns the nodes to which the client's `HAProxy` sends reads. `None` if that was not seen. An older record has only the first one.
+    /// Returns the nodes to which the client's `HAProxy` sends reads. `None` if that was not seen. Without a `ProxyView`, it is the first `HAProxy`.
     pub(crate) fn servers_for_reads(&self, client: &ClientHistory, at: BootInstant) -> Option<Vec<String>> {
         let mut servers = self.view(at).servers;
         servers.retain(|_, server| server.proxy != "primary");

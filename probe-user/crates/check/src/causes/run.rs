@@ -280,12 +280,9 @@ impl<'r> Run<'r> {
         servers.len() > 1
     }
 
-    /// Returns the machines that have a member of etcd. An older record names those on nodes only in the settings of its lab.
+    /// Returns the machines that have a member of etcd.
     pub(crate) fn store_machines(&self) -> Vec<&'r str> {
-        let of_lab = self.lab_value(lab_setting::ETCD).unwrap_or_default();
-        let members = self.history.layout.hosts.iter().filter(|host| {
-            host.runs == HostRuns::Etcd || host.with_etcd || of_lab.split('+').any(|name| name == host.name)
-        });
+        let members = self.history.layout.hosts.iter().filter(|host| host.runs == HostRuns::Etcd || host.with_etcd);
         members.map(|host| host.name.as_str()).collect()
     }
 

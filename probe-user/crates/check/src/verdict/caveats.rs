@@ -7,7 +7,7 @@ use netsplit_spec::accept::TimeLimit;
 
 /// A warning is a doubt about the fault. What was not checked is one about the recovery, or about a figure.
 pub(super) fn weigh(run: &RecordedRun<'_>, not_checked: &[NotChecked], findings: &mut Findings) {
-    if !run.defaults.are_strict {
+    if !run.method.has_strict_defaults {
         return;
     }
     // The rules of a run that ended early may have had no time for a hit.

@@ -1,7 +1,7 @@
 //! Judges a run from its record.
 
 use super::{
-    RecordingResult, RunResult, RunVerdict, SCHEMA, caveats,
+    Metrics, RecordingResult, RunResult, RunVerdict, SCHEMA, caveats,
     decision::Decision,
     deviation,
     findings::Findings,
@@ -64,11 +64,11 @@ fn assemble(
 
         expectations: findings.expectations,
         outage_ended_after: figures.outage_end.as_ref().and_then(OutageEnd::step).map(str::to_owned),
+        metrics: Metrics::of(&figures),
         figures,
         groups: findings.groups,
         grounds: findings.grounds,
         clients: findings.clients,
-        metrics: findings.metrics,
         transitions: findings.transitions,
         phases,
         losses,
@@ -134,7 +134,7 @@ fn recording_result(run: &RecordedRun<'_>, outages: Vec<OutageRecord>) -> Option
         utc_offset_s: settings.utc_offset_s,
         cut_off: matches!(run.end, EndMark::Missing),
         outages,
-        needs_defaults: run.defaults.are_strict,
+        needs_defaults: run.method.has_strict_defaults,
     })
 }
 

@@ -10,7 +10,6 @@
 mod assessment;
 mod caveats;
 mod decision;
-mod defaults;
 mod deviation;
 mod fencing;
 pub mod figures;
@@ -18,6 +17,8 @@ mod findings;
 mod grounds;
 mod interventions;
 mod judge;
+mod limits;
+mod metrics;
 mod not_checked;
 mod probes;
 pub mod proof;
@@ -30,6 +31,7 @@ mod steps;
 mod troubles;
 pub mod warnings;
 
+pub use metrics::Metrics;
 pub use assessment::{Assessment, Criterion};
 pub use deviation::deviations;
 pub use deviation::measured;

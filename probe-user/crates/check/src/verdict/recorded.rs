@@ -6,7 +6,6 @@ use super::{
     steps::{EndMark, StepsAndCuts, steps_and_cuts},
     warnings,
 };
-use crate::verdict::defaults::Defaults;
 use netsplit_history::{Zero, in_order, recording, setup, zero};
 use netsplit_protocol::{
     events::{Checkpoint, Environment, Event, LeftBehind, MadeFrom, Recording, StepMark},
@@ -17,6 +16,7 @@ use netsplit_spec::{
     accept::Accept,
     cluster::{PatroniSetup, Timings},
 };
+use netsplit_protocol::events::RunMethod;
 
 /// The facts that all groups of a run share.
 pub(super) struct RecordedRun<'r> {
@@ -32,7 +32,7 @@ pub(super) struct RecordedRun<'r> {
     pub(super) setup: PatroniSetup,
     /// The limits by which the figures are judged.
     pub(super) accept: Accept,
-    pub(super) defaults: Defaults,
+    pub(super) method: RunMethod,
     /// The file from which netsplit made the scenario, such as a policy.
     pub(super) made_from: Option<&'r MadeFrom>,
     /// The settings of `netsplit watch --out`. `None` for the run of a scenario.
@@ -53,7 +53,7 @@ impl<'r> RecordedRun<'r> {
         let zero = zero(events);
         let environment = ordered.iter().find_map(|event| event.after::<Environment>());
         let StepsAndCuts { steps, rules, end } = steps_and_cuts(scenario, &ordered, zero);
-        let defaults = Defaults::of(&ordered);
+        let method = RunMethod::of(&ordered);
         Self {
             scenario,
             events,
@@ -62,8 +62,8 @@ impl<'r> RecordedRun<'r> {
             // Without an environment, the timings are unknown. Every span is then zero, and the verdict is `error` anyway.
             timings: environment.map_or(Timings::none(), |environment| environment.timings),
             setup: setup(&ordered),
-            accept: defaults.limits(scenario, environment),
-            defaults,
+            accept: super::limits::of_run(scenario, environment, &method),
+            method,
             made_from: ordered.iter().find_map(|event| event.after::<MadeFrom>()),
             recording: recording(&ordered),
             steps,

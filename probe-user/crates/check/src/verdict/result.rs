@@ -4,9 +4,9 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Grounds, OtherCutRecord, RecordingResult};
+use super::{Grounds, Metrics, OtherCutRecord, RecordingResult};
 use crate::causes::{Cause, Loss, MadeFault, Phase, Reason, Subject};
-use netsplit_history::{Accepted, ClientResult, Figures, Metrics, Transition};
+use netsplit_history::{Accepted, ClientResult, Figures, Transition};
 use netsplit_protocol::events::{Acted, Environment, LeftBehind};
 use netsplit_scenario::{Judgement, Row};
 use netsplit_spec::{proof::Edge, system::Word};

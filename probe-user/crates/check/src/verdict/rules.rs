@@ -128,7 +128,7 @@ impl<'r> CutOnNode<'r> {
         lines
     }
 
-    /// Returns whether the record does not tell the parts of a rule apart. An older record has only their sum, so they share one line.
+    /// Returns whether the record does not tell the parts of a rule apart. They then share one line.
     fn is_counted_as_a_whole(&self, rule: usize, counters: &Counters<'r>) -> bool {
         counters.0.contains_key(&self.key(rule, None))
             || self.applied.edges.iter().any(|edge| edge.rule == rule && edge.part.is_none())

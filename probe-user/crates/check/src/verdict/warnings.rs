@@ -124,7 +124,7 @@ fn of_recorded_cut(run: &RecordedRun<'_>, cut: &str, name: Option<&str>) -> Vec<
     of_cut(usage, unused_rules(&lines), name)
 }
 
-/// Returns the rules of a cut as its policy has them. An older record has none.
+/// Returns the rules of a cut as its policy has them. The record can lack them.
 fn written_rules<'e>(ordered: &[&'e Event], cut: &str) -> &'e [WrittenRule] {
     let mut written_cuts = ordered.iter().filter_map(|event| event.after::<WrittenCut>());
     match written_cuts.find(|written| written.cut == cut) {

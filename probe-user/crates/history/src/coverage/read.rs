@@ -52,8 +52,8 @@ pub(super) struct Reader {
     extra_pause: Duration,
     /// When a connection was last lost, and the words for that.
     lost: Option<(BootInstant, String)>,
-    /// Whether the record has a `revision`. In an older one, only the words show that a state is unknown because of a lost connection.
-    has_revision: bool,
+    /// The moments at which a state became unknown because of a connection that was lost before.
+    late_losses: Vec<BootInstant>,
     /// The last write of each session that counts.
     last_writes: BTreeMap<(String, Session), LastWrite>,
     /// When the first step after the baseline began, or its cut came into force. With whether that is final.
@@ -134,7 +134,7 @@ impl Coverage {
                 self.reader.store_hides_changes =
                     matches!(on.after.patroni.store, Some(Store::Consul | Store::Zookeeper | Store::Raft));
             }
-            Observation::Revision(_) => self.reader.has_revision = true,
+            Observation::Method(method) => self.reader.late_losses.clone_from(&method.after.late_losses),
             Observation::Client(plan) => self.reader.plans.push(plan.after.clone()),
             Observation::Checkpoint(point) => match point.after {
                 Checkpoint::Baseline => self.reader.has_baseline = true,
@@ -220,10 +220,7 @@ impl Coverage {
             self.close(of, Ends::WithState, at);
             return;
         };
-        let is_lost =
-            self.reader.lost.as_ref().is_some_and(|(since, words)| {
-                if self.reader.has_revision { *since == at } else { words == why }
-            });
+        let is_lost = self.reader.lost.as_ref().is_some_and(|(since, _)| *since == at) || self.reader.late_losses.contains(&at);
         let cause = if is_lost { GapCause::Connection } else { GapCause::NoAnswer };
         if self.reader.open.get(&(of.clone(), Ends::WithState)).is_some_and(|it| self.gaps[*it].why != why) {
             self.close(of.clone(), Ends::WithState, at);

@@ -33,7 +33,8 @@ pub fn watched_by(event: &Event) -> Option<Watched> {
         Observation::Pod(_) => Watched::Pod(node()?),
         Observation::Service(service) if service.after.writes => Watched::Service,
         Observation::ClientRead(read) => Watched::Client(read.after.client.clone()),
-        other => Watched::Client(other.write()?.0.to_owned()),
+        Observation::Write(write) => Watched::Client(write.after.client.clone()),
+        _ => return None,
     })
 }
 

@@ -7,7 +7,7 @@ use super::{
     Accepted, Figure, Figures,
     basis::Basis,
     counts,
-    decode::Bound,
+    bound::OutageBound,
     rto::{Rto, outage},
 };
 use crate::{ApplicationHistory, Defect, History, OutageEnd, RecoveryDoubt, Zero};
@@ -196,14 +196,14 @@ impl Figures {
                 let cluster = self.cluster_outage.get_or_insert_with(|| self.outage.clone());
                 if own.value > cluster.value && self.outage == *cluster {
                     self.outage.rests_on = Basis::OfCluster { figure: cluster }.to_string();
-                    self.bound =
-                        Bound::Known { cut_short_by: None, advice: self.advice().map(str::to_owned) };
+                    self.outage_bound =
+                        OutageBound { cut_short_by: None, advice: self.advice().map(str::to_owned) };
                 }
                 if own.value > self.outage.value && result.end.is_some() {
                     self.outage_of = Some(result.name.clone());
                 }
                 if rank(own) > rank(&self.outage) {
-                    self.bound = Bound::NONE;
+                    self.outage_bound = OutageBound::default();
                 }
                 self.outage = worse(self.outage.clone(), own.clone());
                 let [number, sum] = if application.plan.probe.is_some() {

@@ -78,6 +78,26 @@ pub struct CutOff {
     pub seconds: f64,
 }
 
+/// What all clients of a run met together, also those that do not count.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct AllClients {
+    /// The longest outage of any client, in seconds.
+    pub outage_s: Option<f64>,
+    /// `None` if the lost writes of a client are unknown.
+    pub lost_writes: Option<u64>,
+}
+
+impl AllClients {
+    /// Returns `None` for a run with a single client.
+    pub(super) fn of(clients: &[ClientResult]) -> Option<Self> {
+        let writers = clients.iter().filter(|client| client.acknowledged.is_some());
+        (clients.len() > 1).then(|| Self {
+            outage_s: clients.iter().filter_map(|client| client.outage).reduce(f64::max),
+            lost_writes: writers.map(|client| client.lost_writes).sum(),
+        })
+    }
+}
+
 impl ClientResult {
     /// Returns the result of each client, in the order of the history.
     pub fn all(history: &History, zero: Zero, accept: &Accept) -> Vec<Self> {
@@ -145,7 +165,7 @@ impl WriteCounts {
     fn of(client: &ClientHistory, history: &History) -> Self {
         Self {
             acknowledged: Some(client.acknowledged().count() as u64),
-            lost: history.lost_by(client).map(|lost| lost.len() as u64),
+            lost: client.lost().map(|lost| lost.len() as u64),
             stored_twice: stored_twice(client, history),
             failed_but_stored: failed_but_stored(client, history),
         }

@@ -8,9 +8,10 @@
 
 mod application;
 mod basis;
+mod bound;
 mod client;
 mod counts;
-mod decode;
+mod course;
 mod figure;
 mod groups;
 mod hidden;
@@ -28,7 +29,8 @@ mod waits;
 mod words;
 
 pub use application::{ApplicationResult, EarlyExit};
-pub use client::{ClientResult, CutOff};
+pub use client::{AllClients, ClientResult, CutOff};
+pub use course::{Course, TwoHolders, TwoPods, TwoWritable};
 pub use figure::{Accepted, Figure};
 pub use hidden::at_most;
 pub use speed::{Speed, Speeds};
@@ -43,16 +45,16 @@ use serde::{Deserialize, Serialize};
 
 use self::{
     basis::Basis,
-    decode::Bound,
+    bound::OutageBound,
     losses::{Rpo, diverged},
     rto::{Rto, outage},
     split_brain::{split_brain, two_holders, two_pods},
 };
-use crate::{History, OutageEnd, PrimaryMark, Warning, Zero, dependents::lost_dependents};
+use crate::{History, OutageEnd, PrimaryMark, WRITE_PAUSE, Warning, Zero, dependents::lost_dependents};
 use netsplit_protocol::events::Event;
 use netsplit_spec::{
     accept::{Accept, Limit},
-    clients::Counts,
+    clients::{APP, Counts},
 };
 
 /// The results of a run. Every run has RTO, RPO and split brain.
@@ -140,8 +142,18 @@ pub struct Figures {
     /// The reasons for which the run may have tested less than its scenario says. Missing if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Warning>,
+    /// Why the RTO is only a lower bound. Missing unless the end of the outage is the reason, or a change to the scenario would help.
+    #[serde(default, skip_serializing_if = "OutageBound::is_empty")]
+    outage_bound: OutageBound,
+    /// When things happened. A file has that in `metrics`, as it has the next two.
     #[serde(skip)]
-    bound: Bound,
+    pub course: Course,
+    /// `None` if the run had a single client.
+    #[serde(skip)]
+    pub all_clients: Option<AllClients>,
+    /// The latency and the rate of `app` under the fault.
+    #[serde(skip)]
+    pub speed_of_app: Option<Speed>,
 }
 
 /// What a client met that the results do not contain.
@@ -168,7 +180,7 @@ impl Figures {
             (outage(run, accept.outage_s()), split_brain(run))
         } else {
             let unknown = Figure::unmeasured(Basis::NothingRecorded);
-            (Rto { figure: unknown.clone().judge(accept.outage_s()), end: None, bound: Bound::NONE }, unknown)
+            (Rto { figure: unknown.clone().judge(accept.outage_s()), end: None, bound: OutageBound::default() }, unknown)
         };
         let rpo = Rpo::of(run, clients, accept);
         let [outages, total_outage] = counts::outages(run, &rto.figure, accept);
@@ -181,7 +193,10 @@ impl Figures {
             uncounted: uncounted(clients, &rto.figure, rpo.is_of_all_clients, history),
             outage: rto.figure,
             outage_end: rto.end,
-            bound: rto.bound,
+            outage_bound: rto.bound,
+            course: Course::default(),
+            all_clients: None,
+            speed_of_app: None,
             outage_of: run.and_then(client_with_the_rto),
             outages,
             total_outage,
@@ -223,6 +238,22 @@ impl Figures {
                 Figure::exactly(u32::try_from(lost).unwrap_or(u32::MAX).into(), Basis::SlotsAtPromotions);
             self.lost_slots = Some(figure.judge(Limit::LOST_SLOTS.in_force(accept)));
         }
+    }
+
+    /// Adds the numbers of the clients of all groups.
+    pub fn add_clients(&mut self, clients: &[ClientResult]) {
+        self.all_clients = AllClients::of(clients);
+        self.speed_of_app = clients.iter().find(|client| client.name == APP).and_then(|app| app.speed.under);
+    }
+
+    /// Returns the value of a figure, if the run has that figure, and it is known.
+    pub fn value(&self, kind: FigureKind) -> Option<f64> {
+        kind.get(self)?.value
+    }
+
+    /// Returns the RTO without the applications, if writes stopped for 2 s or more.
+    pub fn longest_stop_s(&self) -> Option<f64> {
+        self.outage_of_the_cluster().value.filter(|seconds| *seconds >= WRITE_PAUSE.as_secs_f64())
     }
 
     /// Returns all three, in the order of the reports.

@@ -3,7 +3,7 @@
 use super::{
     Accepted, Figure,
     basis::{Basis, OutageAdvice, OutageBasis},
-    decode::Bound,
+    bound::OutageBound,
     waits::{self, Longest},
 };
 use crate::{ClientHistory, History, OutageEnd, Zero};
@@ -13,7 +13,7 @@ use netsplit_spec::clients::APP;
 pub(super) struct Rto {
     pub(super) figure: Figure,
     pub(super) end: Option<OutageEnd>,
-    pub(super) bound: Bound,
+    pub(super) bound: OutageBound,
 }
 
 /// Returns the longest outage of the clients that count, and judges it.
@@ -35,7 +35,7 @@ pub(super) fn outage((history, zero): (&History, Zero), limit: Option<f64>) -> R
     if let Some(advice) = &advice {
         figure.rests_on = format!("{}; {advice}", figure.rests_on);
     }
-    Rto { figure, end, bound: Bound::Known { cut_short_by, advice } }
+    Rto { figure, end, bound: OutageBound { cut_short_by, advice } }
 }
 
 /// The longest wait of each client that counts.

@@ -62,7 +62,8 @@ macro_rules! figures {
 }
 
 figures! {
-    details: places, outage_of, outage_end, uncounted, applications, cluster_outage, at_risk, survived, warnings, bound;
+    details: places, outage_of, outage_end, uncounted, applications, cluster_outage, at_risk, survived, warnings,
+        outage_bound, course, all_clients, speed_of_app;
     Outage(outage) {
         name: "clients could not write", term: "RTO", unit: FigureUnit::Seconds,
         limit: Some(Limit::OUTAGE), harm: Harm::Outage, harm_name: None,

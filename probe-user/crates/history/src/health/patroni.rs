@@ -10,9 +10,6 @@ use netsplit_protocol::events::{Inside, NodeRole, PortState, RestState, Streamin
 /// How Patroni lists a PostgreSQL that replays another one. Before version 3.0.4, it lists it as `running`.
 const REPLAYING: [&str; 2] = ["streaming", "in archive recovery"];
 
-/// The first revision whose runs ask a node itself where no list can show its stream. A verdict asks no more than its run has waited for.
-const ASKS_THE_NODE: u32 = 3;
-
 pub(super) struct Patroni;
 
 impl Healthy for Patroni {
@@ -176,7 +173,7 @@ impl View {
     fn may_stream_from_unseen(&self, standby: &str, leader: &str) -> bool {
         let says_so =
             matches!(self.receivers.get(standby), Some(Some(WalReceiver::Streaming | WalReceiver::Hidden)));
-        if !says_so || !self.asks_the_node() {
+        if !says_so || !self.method.asks_standbys {
             return false;
         }
         let nodes = self.rest.keys().chain(&self.unseen);
@@ -189,9 +186,6 @@ impl View {
         })
     }
 
-    fn asks_the_node(&self) -> bool {
-        self.revision.is_none_or(|revision| revision >= ASKS_THE_NODE)
-    }
 
     /// Returns whether any node lists the standby as streaming from it. PostgreSQL shows the state only to some logins.
     fn is_listed_as_streaming(&self, standby: &str) -> bool {
@@ -216,7 +210,7 @@ impl View {
             return replaying.any(|(name, _)| name == leader);
         }
         // An older Patroni lists each member as `running`. A leader that has a source then has to say itself that it streams.
-        self.sources.is_empty() || !self.asks_the_node() || !self.denies_streaming(leader)
+        self.sources.is_empty() || !self.method.asks_standbys || !self.denies_streaming(leader)
     }
 }
 

@@ -52,7 +52,7 @@ pub fn health(ordered: &[&Event], nodes: &[&str], from: BootInstant, now: BootIn
     if work.has_failed() {
         return Health::Lacks(in_words(&work.lacks));
     }
-    // A run sets that mark only when the work is shown. An older run did not wait for it, so only what it has seen counts against it.
+    // After that mark, the run did not wait any more. So only what it has seen counts against it.
     if work.is_undecided() && checkpoint(ordered, Checkpoint::Healthy).is_none() {
         return work.unseen.map_or(Health::Unsettled, Health::Unseen);
     }

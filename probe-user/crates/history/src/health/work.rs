@@ -12,7 +12,6 @@ use super::{
 };
 use crate::{
     AddressHolders, Coverage, Outage, RESOLUTION, Unseen, View, WRITE_PAUSE, checkpoint, first_fault,
-    marks::{has_ended, has_revision},
     operations::began,
     put_back,
     reads::Reader,
@@ -21,6 +20,7 @@ use crate::{
 use netsplit_base::{clock::BootInstant, consequence::Consequence};
 use netsplit_protocol::events::{Checkpoint, Event, EventKind, GapCause, Watched, WriteOutcome};
 use netsplit_spec::clients::{ClientPlan, Counts, Does, Session};
+use netsplit_protocol::events::{ClientWrite, RunMethod};
 
 pub(crate) use netsplit_protocol::paths::STANDSTILL;
 
@@ -237,9 +237,11 @@ impl<'a> Work<'a> {
         let without_data = view.roles.without_data();
         // The leader of a standby cluster has to replay what it receives, too.
         let is_standby = |node: &&&str| view.holder() != Some(node) || view.standby_cluster;
-        // A standby on a twin of the leader's timeline can have any position, but never moves. Older runs did not wait for that.
+        // A standby on a twin of the leader's timeline can have any position, but never moves.
         let is_written_to = first_write_since(ordered, moments.now - WRITE_PAUSE).is_some();
-        let must_move = is_written_to && (!has_ended(ordered) || has_revision(ordered));
+        let may_rest_from = RunMethod::of(ordered).standbys_may_rest_from;
+        let may_rest = may_rest_from.zip(ordered.last()).is_some_and(|(from, last)| last.boot_ns >= from);
+        let must_move = is_written_to && !may_rest;
         let mut is_compared = false;
         for &node in nodes.iter().filter(is_standby).filter(|node| !without_data.contains(**node)) {
             let Some(standby) = wal.nodes.get(node) else {
@@ -564,7 +566,7 @@ fn end_of_last_standstill(standby: &Positions, of_leader: &[Position]) -> Option
 fn first_write_since(ordered: &[&Event], from: BootInstant) -> Option<BootInstant> {
     let later = &ordered[ordered.partition_point(|event| event.boot_ns < from)..];
     later.iter().find_map(|event| {
-        let (.., write) = event.observation.write()?;
+        let write = event.after::<ClientWrite>()?;
         let counts = write.outcome == WriteOutcome::Acknowledged && began(event, write.took_ms) >= from;
         counts.then_some(event.boot_ns)
     })

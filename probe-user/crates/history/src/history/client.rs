@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::History;
 use crate::{Outage, Read, Unseen, Write, Zero, writes::whole_waits};
 use netsplit_base::clock::BootInstant;
-use netsplit_protocol::events::WriteOutcome;
+use netsplit_protocol::events::{RowsFound, WriteOutcome};
 use netsplit_spec::clients::{ClientPlan, Counts, Session};
 
 /// The operations of one client.
@@ -20,8 +20,8 @@ pub struct ClientHistory {
     pub writes: Vec<Write>,
     /// Its reads, by their ends.
     pub reads: Vec<Read>,
-    /// The acknowledged rows that were lost, if the client has counted them itself.
-    pub found_lost: Option<Vec<u64>>,
+    /// What became of its rows, with the moment at which they were read back. `None` if they were not.
+    pub rows: Option<(BootInstant, RowsFound)>,
     /// Why netsplit did not see the client all the time, if it did not.
     pub unseen: Option<String>,
     /// The times in which it did not work, or was not seen.
@@ -51,6 +51,11 @@ impl ClientHistory {
 
     pub fn acknowledged(&self) -> impl Iterator<Item = &Write> {
         self.writes.iter().filter(|write| write.outcome == WriteOutcome::Acknowledged)
+    }
+
+    /// Returns its acknowledged rows that were lost. `None` if that is unknown.
+    pub fn lost(&self) -> Option<&[u64]> {
+        self.rows.as_ref().map(|(_, rows)| &rows.lost[..])
     }
 
     /// Returns the writes of one of its sessions.
@@ -86,7 +91,7 @@ impl ClientHistory {
     }
 }
 
-/// The outages of a client that its metrics and its expectations are about.
+/// The outages of a client that the course of a run and its expectations are about.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Stops {
     /// The first one that lasted beyond the zero.

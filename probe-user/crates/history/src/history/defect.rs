@@ -131,7 +131,7 @@ impl ApplicationHistory {
     }
 
     fn long_hang(&self, run: &History) -> Option<Range<BootInstant>> {
-        // An older run did not wait for the application's own timeouts.
+        // Without this time, the run has not waited for the application's own timeouts.
         self.plan.within_ms?;
         self.ends_of_faults(run)
             .filter_map(|end| Some(self.hangs_since(run, end)?..end))

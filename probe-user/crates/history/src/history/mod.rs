@@ -6,7 +6,6 @@ mod application;
 mod client;
 mod defect;
 mod ending;
-mod old_paths;
 mod other_cuts;
 mod places;
 mod reachable;
@@ -21,7 +20,7 @@ pub use ending::{Intervention, OutageEnd};
 pub use other_cuts::CutByHand;
 pub use places::{ActionDone, Layout, LinksCut, Place};
 pub(crate) use read::read_client;
-pub use read::{blind_spots, unseen, went_down_with_its_node};
+pub use read::{blind_spots, rows_found_events, unseen, went_down_with_its_node};
 pub(crate) use unreplicated::Doubt as ReplicationDoubt;
 pub use unreplicated::{HARMFUL_WAIT, Replication, UnreplicatedTime, WaitEnd, WriteWait};
 
@@ -29,7 +28,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use crate::{Fencing, MarkedTwice, Reader, TwoPrimaries, Unseen, Wal, Zero, copies::Divergence};
 use netsplit_base::clock::BootInstant;
-use netsplit_protocol::events::{Rows, RowsFound};
+use netsplit_protocol::events::Rows;
 use netsplit_spec::clients::Counts;
 
 /// The operations of all clients of a run, and the roles of its nodes.
@@ -41,10 +40,8 @@ pub struct History {
     pub no_client: &'static str,
     /// The rows that each store had after the run. A store that was not read is missing.
     pub kept: BTreeMap<String, Rows>,
-    /// The rows that each store had more than once. Older records lack them.
+    /// The rows that each store had more than once. A store that was not searched for them is missing.
     pub(crate) twice: BTreeMap<String, Rows>,
-    /// What `app` itself found of its rows after the run, and when.
-    pub rows_found: Option<(BootInstant, RowsFound)>,
     /// Why the rows were not read back, if a system's own description or commands are the reason.
     pub unread: Option<String>,
     pub roles: RoleHistory,
@@ -102,6 +99,8 @@ pub struct RoleHistory {
     pub by_clients: bool,
     /// The members whose role was not seen all the time, each with the reason.
     pub unseen: Vec<String>,
+    /// Whether netsplit watched whether any node is writable.
+    pub was_writability_watched: bool,
     /// The times in which several nodes were writable.
     pub two_writable: Vec<TwoPrimaries>,
     /// A node that does not lead, and was writable when netsplit last saw it.
@@ -138,19 +137,6 @@ impl History {
         self.kept.get(client.store.as_ref()?)
     }
 
-    /// Returns the client's acknowledged rows that were lost. `None` if that is unknown.
-    pub fn lost_by(&self, client: &ClientHistory) -> Option<Vec<u64>> {
-        client.found_lost.clone().or_else(|| {
-            let kept = self.kept_for(client)?;
-            Some(
-                client
-                    .acknowledged()
-                    .map(|write| write.id)
-                    .filter(|id| !kept.has(&client.name, *id))
-                    .collect(),
-            )
-        })
-    }
 
     /// Returns whether a time without an acknowledgement is an outage of this client. It is none for a client beside a node if only the
     /// leader takes writes, and the lead has moved.

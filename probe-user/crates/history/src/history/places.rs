@@ -15,7 +15,7 @@ use netsplit_spec::{
     system::Word,
 };
 
-/// The hosts of a run, and what was done to them. The record of an older version has no hosts.
+/// The hosts of a run, and what was done to them. It is empty if the record names no hosts.
 #[derive(Clone, Debug, Default)]
 pub struct Layout {
     pub hosts: Vec<Host>,
@@ -45,7 +45,7 @@ pub struct ActionDone {
 
 impl ActionDone {
     /// Returns the action of a step, if the mark has one.
-    fn read(mark: &StepMark, effects: Option<&StepEffects>) -> Option<Self> {
+    fn read(mark: &StepMark, effects: &[StepEffect]) -> Option<Self> {
         let action = mark.action.as_ref()?;
         Some(Self {
             began: action.began,
@@ -134,7 +134,6 @@ impl Layout {
         let effects = crate::marks::step_effects(ordered);
         let end_of_record = ordered.last().map_or_default(|event| event.boot_ns);
         let (mut view, mut step_began) = (View::default(), None);
-        let kind = environment.map_or_default(Environment::kind);
         for (index, event) in ordered.iter().enumerate() {
             if let Some(CutLinks { cut, links, paths }) = event.after() {
                 layout.cuts.push(LinksCut {
@@ -142,7 +141,7 @@ impl Layout {
                     from: step_began.unwrap_or(event.boot_ns),
                     to: last_revert(cut, &ordered[index..]).unwrap_or(end_of_record),
                     links: links.clone(),
-                    paths: paths.clone().unwrap_or_else(|| old_paths::of_links(links, hosts, kind)),
+                    paths: paths.clone().unwrap_or_default(),
                 });
             } else if let Some(mark) = event.after::<StepMark>() {
                 step_began = mark.begins().then_some(event.boot_ns);

@@ -217,7 +217,7 @@ fn counted_writes<'h>(history: &'h History, ordered: &[&Event]) -> Vec<Counted<'
         last_writes.map(|last| ((&last.client, last.id), &last.position)).collect();
     let mut writes = Vec::new();
     for client in history.counted() {
-        let lost = BTreeSet::from_iter(history.lost_by(client).unwrap_or_default());
+        let lost = BTreeSet::from_iter(client.lost().unwrap_or_default());
         for write in client.acknowledged() {
             let position = positions.get(&(&client.name, write.id)).and_then(|position| position.bytes());
             writes.push(Counted { write, is_lost: lost.contains(&write.id), position });

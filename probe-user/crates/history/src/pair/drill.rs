@@ -283,7 +283,7 @@ fn site_move(terms: &[Term<'_>], place: usize, history: &History, zero: Zero) ->
 fn lost_parts(old: &Term<'_>, fault: BootInstant, next: BootInstant, history: &History) -> Option<LostParts> {
     let mut parts = None;
     for client in history.counted().filter(|client| !client.writes.is_empty()) {
-        let (lost, parts) = (history.lost_by(client)?, parts.get_or_insert(LostParts::default()));
+        let (lost, parts) = (client.lost()?, parts.get_or_insert(LostParts::default()));
         let is_of_old = |node: &String| old.site.environment.nodes.contains(node);
         for write in client.acknowledged().filter(|write| write.node.as_ref().is_none_or(is_of_old)) {
             if (old.since - RESOLUTION..next - RESOLUTION).contains(&write.end) && lost.contains(&write.id) {
@@ -321,7 +321,7 @@ fn rebuilt(event: &Event, zero: Zero) -> Option<RebuiltNode> {
 
 /// Returns the last `promote` or `demote` if it has no end or an error, and that error if the run went on to its end.
 fn unfinished_step(ordered: &[&Event]) -> Option<(String, Option<String>)> {
-    let effects = ordered.iter().find_map(|event| event.after::<StepEffects>());
+    let effects = crate::marks::step_effects(ordered);
     let mut marks = ordered.iter().filter_map(|event| event.after::<StepMark>());
     let last =
         marks.rfind(|mark| matches!(mark.effect(effects), StepEffect::Promote | StepEffect::Demote))?;

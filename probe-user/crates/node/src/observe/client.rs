@@ -12,7 +12,7 @@ use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 use crate::observe::{Reporter, StopSignal, Subject, gaps::OwnTrouble};
 use netsplit_base::clock::BootInstant;
-use netsplit_protocol::events::{ClientRead, ClientTrouble, ClientWrite, NamedWrite, Rows, Source, Trouble};
+use netsplit_protocol::events::{ClientRead, ClientTrouble, ClientWrite, Rows, Source, Trouble, WriteOutcome};
 use netsplit_spec::{
     clients::{APP, Session},
     document::Patience,
@@ -100,14 +100,16 @@ impl Operations {
         self.last_row.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Records a write that ends now. `node` has executed it.
+    /// Makes a write of this session that ends now.
+    pub fn write(&self, id: u64, outcome: WriteOutcome, began: BootInstant) -> ClientWrite {
+        ClientWrite::new(&self.client, self.session, id, outcome, milliseconds(began))
+    }
+
+    /// Records a write. `node` has executed it.
     pub fn wrote(&self, node: Option<&str>, write: ClientWrite) {
+        self.reporter.send(node, Source::Client, write);
         if self.client == APP {
-            self.reporter.send(node, Source::Client, write);
             self.reporter.awaited().seen(&self.reporter.own(WRITES));
-        } else {
-            let write = NamedWrite { client: self.client.clone(), session: self.session, write };
-            self.reporter.send(node, Source::Client, write);
         }
     }
 

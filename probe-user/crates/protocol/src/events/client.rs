@@ -1,38 +1,36 @@
 //! Events of netsplit's clients, which write and read numbered rows as applications would.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{NOT_READ_BACK, Payload, WalPosition, kind::as_recorded};
+use super::{NOT_READ_BACK, Payload, WalPosition};
 use netsplit_spec::{
     clients::{ClientPlan, ClusterIdentity, Session},
     system::RunNumber,
 };
 
-/// One write of netsplit's client, from its beginning to its end.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+/// One write of a client, from its beginning to its end. `stored` has its two forms in a record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ClientWrite {
+    /// The client's name.
+    pub client: String,
+    pub session: Session,
     /// The number of the row, counted from 1. The client never uses a number twice.
     pub id: u64,
-    /// How the write ended.
     pub outcome: WriteOutcome,
-    /// The time from the beginning of the write to its end, in milliseconds.
     pub took_ms: u64,
-    /// Whether the write reached PostgreSQL by its Unix socket, through a pooler on its node. A cut of PostgreSQL's port does not stop such
-    /// writes. Missing if not.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Whether the write reached PostgreSQL by its Unix socket, through a pooler on its node.
     pub pooled: bool,
-    /// The error message. Missing if the write was acknowledged.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// `None` if the write was acknowledged.
     pub error: Option<String>,
 }
 
-impl Payload for ClientWrite {
-    fn in_words(&self) -> String {
-        let error = self.error.as_ref().map_or_else(String::new, |error| format!(": {error}"));
-        format!("row {} {} after {} ms{error}", self.id, as_recorded(&self.outcome), self.took_ms)
+impl ClientWrite {
+    /// Makes a write without an error that went through no pooler.
+    pub fn new(client: &str, session: Session, id: u64, outcome: WriteOutcome, took_ms: u64) -> Self {
+        Self { client: client.to_owned(), session, id, outcome, took_ms, pooled: false, error: None }
     }
 }
 
@@ -70,23 +68,6 @@ pub struct RowsFound {
     pub duplicated: Vec<u64>,
     /// The numbers of the rows that are in the table although they were not acknowledged.
     pub unacknowledged: Vec<u64>,
-}
-
-impl RowsFound {
-    /// Compares the rows that were acknowledged with those that a store has.
-    pub fn of(acknowledged: &BTreeSet<u64>, ids: &[u64]) -> Self {
-        let mut times = BTreeMap::<u64, u64>::new();
-        for id in ids {
-            *times.entry(*id).or_default() += 1;
-        }
-        let found: BTreeSet<u64> = times.keys().copied().collect();
-        Self {
-            found: ids.len() as u64,
-            lost: acknowledged.difference(&found).copied().collect(),
-            duplicated: times.iter().filter(|(_, times)| **times > 1).map(|(id, _)| *id).collect(),
-            unacknowledged: found.difference(acknowledged).copied().collect(),
-        }
-    }
 }
 
 impl Payload for RowsFound {}
@@ -136,23 +117,6 @@ impl TableRemoved {
 }
 
 impl Payload for TableRemoved {}
-
-/// One write of another client than `app`.
-#[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-pub struct NamedWrite {
-    /// The client's name.
-    pub client: String,
-    /// The session of the client that wrote.
-    pub session: Session,
-    /// The write itself.
-    pub write: ClientWrite,
-}
-
-impl Payload for NamedWrite {
-    fn in_words(&self) -> String {
-        format!("{}: {}", self.client, self.write.in_words())
-    }
-}
 
 /// One read of a client, from its beginning to its end.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -242,6 +206,9 @@ pub struct RowsTwice {
     pub database: String,
     /// The rows. Empty if each row is there once.
     pub rows: Rows,
+    /// How many rows each client has more than it should, with all copies. Missing if each row is there once.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub surplus: BTreeMap<String, u64>,
 }
 
 impl RowsTwice {
@@ -249,8 +216,13 @@ impl RowsTwice {
     pub fn among<'n>(database: &str, all: impl IntoIterator<Item = (&'n str, u64)>) -> Self {
         let mut all: Vec<_> = all.into_iter().collect();
         all.sort_unstable();
-        let twice = all.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| (pair[0].0, [pair[0].1; 2]));
-        Self { database: database.to_owned(), rows: twice.collect() }
+        let (mut copies, mut surplus) = (Vec::new(), BTreeMap::new());
+        for pair in all.windows(2).filter(|pair| pair[0] == pair[1]) {
+            let (client, id) = pair[0];
+            copies.push((client, [id, id]));
+            *surplus.entry(client.to_owned()).or_default() += 1;
+        }
+        Self { database: database.to_owned(), rows: copies.into_iter().collect(), surplus }
     }
 }
 
@@ -279,6 +251,11 @@ impl Rows {
     pub fn has(&self, client: &str, id: u64) -> bool {
         let ranges = self.0.get(client).map_or_default(Vec::as_slice);
         ranges.get(ranges.partition_point(|[_, last]| *last < id)).is_some_and(|[first, _]| *first <= id)
+    }
+
+    /// Returns the numbers of one client's rows, in rising order.
+    pub fn of_client(&self, client: &str) -> impl Iterator<Item = u64> {
+        self.0.get(client).into_iter().flatten().flat_map(|[first, last]| *first..=*last)
     }
 
     /// Returns the rows that the others lack, each with its client.

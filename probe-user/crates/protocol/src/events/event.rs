@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Change, ClientWrite, EventKind, Observation, OfKind, Source};
 use netsplit_base::clock::BootInstant;
-use netsplit_spec::clients::{APP, Session};
 
 /// One line of `events.jsonl`.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -30,20 +29,9 @@ pub struct Event {
     /// What changed.
     #[serde(flatten)]
     pub observation: Observation,
-    /// Its line in `events.jsonl`, from 1: where reports link to. `None` before it is written.
+    /// Its line in `events.jsonl`, from 1: where reports link to. `None` before it is written, and if the migration has supplied the event.
     #[serde(skip)]
     pub line: Option<usize>,
-}
-
-impl Observation {
-    /// Returns the client, the session and the write. A record has one kind of event for the writes of `app`, and one for all others.
-    pub fn write(&self) -> Option<(&str, Session, &ClientWrite)> {
-        match self {
-            Self::Write(write) => Some((APP, Session::Kept, &write.after)),
-            Self::ClientWrite(named) => Some((&named.after.client, named.after.session, &named.after.write)),
-            _ => None,
-        }
-    }
 }
 
 impl Event {
@@ -79,8 +67,7 @@ impl Event {
 
     /// Returns the write that ended with it, if that is a write of this client.
     pub fn write_by(&self, client: &str) -> Option<&ClientWrite> {
-        let (writer, _, write) = self.observation.write()?;
-        (writer == client).then_some(write)
+        self.after::<ClientWrite>().filter(|write| write.client == client)
     }
 
     /// Returns its words, if it reports a problem that netsplit met while it watched the cluster.
@@ -95,13 +82,6 @@ impl Event {
         }
     }
 
-    /// Returns its kind, as it is written in `events.jsonl`.
-    pub fn kind_in_words(&self) -> String {
-        match &self.observation {
-            Observation::Unknown { kind, .. } => kind.clone(),
-            known => known.kind().to_string(),
-        }
-    }
 }
 
 /// A handle that any thread can send events through.
@@ -150,7 +130,7 @@ mod tests {
                 r#"{{"wall":"2026-12-17T19:00:00Z","boot_ns":7,"node":"pg1","source":"patroni","kind":"{kind}","before":{before},"after":{after}}}"#
             );
             let event: Event = serde_json::from_str(&line).expect("an event");
-            assert_eq!((event.kind(), event.kind_in_words().as_str()), (EventKind::Unknown, kind));
+            assert_eq!((event.kind(), event.observation.stored_kind().as_str()), (EventKind::Unknown, kind));
             assert_eq!(event.observation.in_words(), words);
             assert_eq!(serde_json::to_string(&event).expect("plain data"), line);
             let event: Event = serde_json::from_str(&line.replace("patroni", "barometer")).expect("an event");

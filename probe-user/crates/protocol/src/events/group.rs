@@ -22,7 +22,7 @@ pub struct InGroup {
 impl Payload for InGroup {
     fn in_words(&self) -> String {
         let [_, after] = self.event.in_words();
-        format!("group {}, {}: {after}", self.group, self.event.kind())
+        format!("group {}, {}: {after}", self.group, self.event.stored_kind())
     }
 }
 
@@ -32,6 +32,11 @@ impl Event {
     pub fn in_group(self, group: Word) -> Self {
         let after = InGroup { group, event: self.observation };
         Self { observation: InGroup::observation(Change { before: None, after }), ..self }
+    }
+
+    /// Returns what changed, in whichever group.
+    pub fn own(&self) -> &Observation {
+        self.after::<InGroup>().map_or(&self.observation, |wrapped| &wrapped.event)
     }
 
     /// Returns the event as the record of this group has it, if it does. The group must not be the first.

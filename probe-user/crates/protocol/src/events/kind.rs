@@ -22,6 +22,12 @@ pub struct Change<T> {
     pub after: T,
 }
 
+impl<T> Change<T> {
+    pub(super) fn map<U>(self, convert: fn(T) -> U) -> Change<U> {
+        Change { before: self.before.map(convert), after: convert(self.after) }
+    }
+}
+
 /// Writes the keys of a payload in alphabetical order, as in every record so far.
 fn with_sorted_keys<T: Serialize, S: Serializer>(payload: &T, serializer: S) -> Result<S::Ok, S::Error> {
     serde_json::to_value(payload).map_err(S::Error::custom)?.serialize(serializer)
@@ -91,17 +97,30 @@ pub(super) fn as_recorded(value: &impl Serialize) -> String {
     }
 }
 
-/// Defines [`Observation`] and [`EventKind`] from a list with the name and the payload of each kind.
+/// Defines the kinds of event, from a list with the name and the payload of each kind that a record has as it is.
 macro_rules! kinds {
+    ($($list:tt)+) => {
+        stored::stored_kinds! { $($list)+ }
+        kind::kinds_in_memory! {
+            $($list)+
+            /// A write of a client ended. `node` is the node that acknowledged it.
+            Write(ClientWrite),
+            /// How the run waited and measured. Only the migration makes this event.
+            Method(RunMethod),
+        }
+    };
+}
+pub(super) use kinds;
+
+/// Defines [`Observation`] and [`EventKind`].
+macro_rules! kinds_in_memory {
     ($($(#[$doc:meta])+ $kind:ident($payload:ty),)+) => {
         /// What a source saw or did: `kind`, `before` and `after` in a line of `events.jsonl`.
         #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
-        #[serde(tag = "kind", rename_all = "kebab-case")]
+        #[serde(from = "StoredObservation", into = "StoredObservation")]
         pub enum Observation {
             $($(#[$doc])+ $kind(Box<Change<$payload>>),)+
             /// What this version of netsplit does not know. Reports show it as it stands in the record.
-            #[schemars(skip)]
-            #[serde(untagged)]
             Unknown {
                 kind: String,
                 before: serde_json::Value,
@@ -118,7 +137,6 @@ macro_rules! kinds {
             Unknown,
         }
 
-        /// Prints the kind as it is written in `events.jsonl`.
         impl fmt::Display for EventKind {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.pad(&as_recorded(self))
@@ -169,4 +187,4 @@ macro_rules! kinds {
         })+
     };
 }
-pub(super) use kinds;
+pub(super) use kinds_in_memory;

@@ -32,7 +32,7 @@ mod tests {
         AppCommand, AppEnded, AppExit, AppLine, ClientWrite, CommandResult, InsideState, LogEntry, NodeRole,
         OfKind, PortState, Source, Trouble, WalPosition, WriteOutcome,
     };
-    use netsplit_spec::{application::Application, secrets::CONTAINER_STARTS};
+    use netsplit_spec::{application::Application, clients::Session, secrets::CONTAINER_STARTS};
 
     fn knowing(secret: &str) -> Secrets {
         let mut secrets = Secrets::default();
@@ -57,7 +57,7 @@ mod tests {
         assert_eq!(masked(&secrets, PortState::Answers(said())), PortState::Answers(shown()));
         assert_eq!(masked(&secrets, InsideState::Refuses(said())), InsideState::Refuses(shown()));
         let write =
-            |error| ClientWrite { id: 1, outcome: WriteOutcome::Failed, took_ms: 1, pooled: false, error };
+            |error| ClientWrite { error, ..ClientWrite::new("app", Session::Kept, 1, WriteOutcome::Failed, 1) };
         assert_eq!(masked(&secrets, write(Some(said()))), write(Some(shown())));
         let entry = |text: &str| LogEntry::foreign(text);
         assert_eq!(masked(&knowing("hunter2"), entry("conninfo hunter2")), entry("conninfo ***"));
@@ -65,13 +65,7 @@ mod tests {
 
     #[test]
     fn a_secret_changes_no_word_by_which_a_run_is_judged() {
-        let write = ClientWrite {
-            id: 3_000_148,
-            outcome: WriteOutcome::Acknowledged,
-            took_ms: 1,
-            pooled: false,
-            error: None,
-        };
+        let write = ClientWrite::new("app", Session::Kept, 3_000_148, WriteOutcome::Acknowledged, 1);
         let entry = LogEntry::foreign("promoted self to leader, postgres has timeline=1");
         let unseen = InsideState::Unseen { unseen: CONTAINER_STARTS.to_owned() };
         for secret in [

@@ -12,7 +12,6 @@ mod application;
 mod by_hand;
 mod client;
 mod cut;
-mod decode;
 mod environment;
 mod etcd;
 mod event;
@@ -24,6 +23,8 @@ mod haproxy;
 mod kind;
 mod kubernetes;
 mod masked;
+mod method;
+mod migration;
 mod pair;
 mod patroni;
 mod pgbouncer;
@@ -33,6 +34,7 @@ mod server;
 mod shutdown;
 mod state;
 mod step;
+mod stored;
 mod system;
 
 pub use address::HeldAddresses;
@@ -42,7 +44,7 @@ pub use application::{
 };
 pub use by_hand::{OtherCut, OtherCutEnded, Recording};
 pub use client::{
-    ClientRead, ClientReady, ClientWrite, NamedWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice,
+    ClientRead, ClientReady, ClientWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice,
     RowsUnread, TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, DoubtedCut, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
@@ -58,6 +60,8 @@ pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
 use netsplit_spec::proof::EdgeProbe;
+pub use method::{MemberWait, RunMethod};
+pub use migration::migrate;
 pub use patroni::PatroniRound;
 pub use patroni::SynchronousStandbys;
 pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState};
@@ -162,13 +166,9 @@ kinds! {
     Client(ClientPlan),
     /// A client has found or made its table.
     ClientReady(ClientReady),
-    /// A write of the client `app` ended. `node` is the node that acknowledged it.
-    Write(ClientWrite),
-    /// A write of another client ended. `node` is the node that acknowledged it.
-    ClientWrite(NamedWrite),
     /// A read of a client ended. `node` is the node that answered.
     ClientRead(ClientRead),
-    /// The result of the check for lost rows of the client `app` after the run. `node` is the leader, where netsplit read the rows.
+    /// The rows of the client `app` after the run, compared with its writes. `node` is the leader, where netsplit read the rows.
     RowsFound(RowsFound),
     /// The rows of all clients after the run. `node` is the leader, where netsplit read the rows.
     RowsKept(RowsKept),

@@ -55,16 +55,13 @@ impl StepMark {
         self.phase == "begin"
     }
 
-    /// Returns what the step does. `recorded` is the record's list of effects, which an older record lacks.
-    pub fn effect(&self, recorded: Option<&StepEffects>) -> StepEffect {
+    /// Returns what the step does. `effects` are those of its record.
+    pub fn effect(&self, effects: &[StepEffect]) -> StepEffect {
         if self.is_undo() {
             return StepEffect::Undo;
         }
-        match recorded {
-            // A step that netsplit adds after those of the scenario only waits.
-            Some(effects) => effects.steps.get(self.index).copied().unwrap_or(StepEffect::Other),
-            None => self.effect_by_words(),
-        }
+        // A step that netsplit adds after those of the scenario only waits.
+        effects.get(self.index).copied().unwrap_or(StepEffect::Other)
     }
 }
 

@@ -14,7 +14,7 @@ use netsplit_spec::clients::{APP, BESIDE, NEW_CONNECTIONS, PATIENT, READER, Sess
 pub(super) fn lanes(record: &Record<'_>, history: &History) -> Vec<Lane> {
     let probed = history.applications.iter().filter(|application| !application.probes.is_empty());
     let mut lanes: Vec<_> = probed.map(|application| of_application(record, application)).collect();
-    let has_lost = |client: &ClientHistory| history.lost_by(client).is_some_and(|lost| !lost.is_empty());
+    let has_lost = |client: &ClientHistory| client.lost().is_some_and(|lost| !lost.is_empty());
     let is_shown = |client: &&ClientHistory| {
         client.name != APP || system::of(record.system).shows_lost_of_app() && has_lost(client)
     };
@@ -104,7 +104,7 @@ fn joined(record: &Record<'_>, all: &[Shown], words: impl Fn(&[Shown]) -> String
 }
 
 fn writes(record: &Record<'_>, history: &History, client: &ClientHistory, session: Session) -> Vec<Span> {
-    let lost = BTreeSet::from_iter(history.lost_by(client).unwrap_or_default());
+    let lost = BTreeSet::from_iter(client.lost().unwrap_or_default());
     let mut stops = client.waits();
     let has_outages = history.has_outages(client, record.zero.at);
     stops.retain(|(of, wait)| has_outages && *of == session && wait.is_stop());

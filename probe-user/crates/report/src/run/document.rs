@@ -134,7 +134,7 @@ fn chart_of(run: &RunData<'_>) -> Block {
 
 /// Says from which moment the seconds count.
 pub(super) fn zero_in_words(result: &RunResult) -> &'static str {
-    match result.metrics.zero {
+    match result.figures.course.zero {
         Some(ZeroFrom::Hit) => "0 s is the first packet that the cut hit.",
         Some(ZeroFrom::Applied) => "0 s is when the cut came into force; it hit no packet.",
         Some(ZeroFrom::Action) if !result.cuts.is_empty() => {

@@ -22,19 +22,20 @@ fn list(run: &RunData<'_>) -> Html {
     let shown = |event: &Event| event.line.is_some_and(|line| wanted.contains(&line));
     let mut folded: BTreeMap<String, usize> = BTreeMap::new();
     let mut rows = Vec::new();
-    for event in run.ordered {
+    let recorded: Vec<_> = run.ordered.iter().filter(|event| event.line.is_some()).collect();
+    for event in &recorded {
         if shown(event) {
             rows.extend(left_out(&mut folded));
             rows.push(row(run, event));
         } else {
-            *folded.entry(event.kind_in_words()).or_default() += 1;
+            *folded.entry(event.observation.stored_kind()).or_default() += 1;
         }
     }
     rows.extend(left_out(&mut folded));
     let count = run.ordered.iter().filter(|event| shown(event)).count();
     html! {
         p {
-            (count) " of the " (run.ordered.len()) " recorded events: those that this page links to. The others are "
+            (count) " of the " (recorded.len()) " recorded events: those that this page links to. The others are "
             "counted between them; " code { "events.jsonl" } " beside this page has all of them, one on each line: "
             code { "sed -n 12p events.jsonl" } " prints line 12. They are in the order of the boot clock, which is nearly that of the lines."
         }
@@ -76,7 +77,7 @@ fn row(run: &RunData<'_>, event: &Event) -> Html {
             th.n scope="row" data-is="line" { @if let Some(line) = event.line { (line) } }
             td.n { (signed(run.seconds(event))) " s" }
             td.nowrap data-is="wall" { (event.wall.strftime("%H:%M:%S.%3f")) }
-            td.nowrap data-is="who" { (event.source) " " (event.kind_in_words()) (who) }
+            td.nowrap data-is="who" { (event.source) " " (event.observation.stored_kind()) (who) }
             td {
                 span.was data-is="before" { (in_short(&before, LONGEST)) }
                 " → "

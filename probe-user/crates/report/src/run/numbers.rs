@@ -8,7 +8,8 @@ use crate::{
     trace,
 };
 use netsplit_history::{Transition, TransitionKind};
-use netsplit_protocol::events::{ClientWrite, Event, EventKind};
+use netsplit_protocol::events::{Event, EventKind};
+use netsplit_spec::clients::APP;
 
 pub(super) fn blocks(run: &RunData<'_>) -> Vec<Block> {
     let columns = ["Number".into(), Column::numbers("Value"), Column::from("Events behind it").page_only()];
@@ -35,7 +36,7 @@ fn links_to(events: &[&Event]) -> Text {
             link(first)
                 + " to "
                 + link(last)
-                + format!(", {} events of the kind {}", events.len(), first.kind_in_words())
+                + format!(", {} events of the kind {}", events.len(), first.observation.stored_kind())
         }
     }
 }
@@ -51,8 +52,9 @@ fn behind<'a>(run: &RunData<'a>, source: Behind) -> Vec<&'a Event> {
         }
         Behind::Events(kind) => all(kind).collect(),
         Behind::Writes(outcome) => all(EventKind::Write)
-            .filter(|it| it.after::<ClientWrite>().is_some_and(|it| it.outcome == outcome))
+            .filter(|event| event.write_by(APP).is_some_and(|write| write.outcome == outcome))
             .collect(),
+        Behind::OtherWrites => all(EventKind::Write).filter(|event| event.write_by(APP).is_none()).collect(),
         Behind::Changes(wanted) => {
             let changes = run.result.transitions.iter().filter(|one| wanted.contains(&one.what));
             changes.filter_map(|one| trace::of_transition(run.ordered, one)).collect()

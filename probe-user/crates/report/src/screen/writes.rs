@@ -4,7 +4,8 @@ use std::{collections::VecDeque, time::Duration};
 
 use netsplit_base::clock::BootInstant;
 use netsplit_history::WRITE_PAUSE;
-use netsplit_protocol::events::{ClientWrite, Event, WriteOutcome};
+use netsplit_protocol::events::{Event, WriteOutcome};
+use netsplit_spec::clients::APP;
 
 /// The period for which the rate is calculated.
 const WINDOW: Duration = Duration::from_secs(5);
@@ -25,7 +26,7 @@ pub(super) struct Writes {
 
 impl Writes {
     pub(super) fn take(&mut self, event: &Event) {
-        let Some(write) = event.after::<ClientWrite>() else { return };
+        let Some(write) = event.write_by(APP) else { return };
         match write.outcome {
             WriteOutcome::Acknowledged => {
                 self.acknowledged += 1;

@@ -16,7 +16,7 @@ use crate::{
     prometheus::Labels,
 };
 use netsplit_check::verdict::RunResult;
-use netsplit_history::{Metrics, TransitionKind, View};
+use netsplit_history::{Course, TransitionKind, View};
 use netsplit_protocol::events::{Environment, Event, EventKind};
 use netsplit_spec::system::SystemKind;
 
@@ -92,8 +92,8 @@ pub(crate) fn cluster_lane(view: &View, event: &Event) -> Option<DerivedState> {
 }
 
 /// Returns how long the clients of each service met each failure.
-pub(crate) fn failures(metrics: &Metrics) -> [Met; 2] {
-    [postgres::numbers::failures(metrics), patroni::numbers::failures(metrics)]
+pub(crate) fn failures(course: &Course) -> [Met; 2] {
+    [postgres::numbers::failures(course), patroni::numbers::failures(course)]
 }
 
 /// Returns the labels that tell Prometheus which system a run has tested.

@@ -69,7 +69,7 @@ pub(super) fn hint(result: &RunResult) -> Option<String> {
         "Leave out `--for` to try that."
     } else if is_ended_too_early(result) {
         "A longer `--for` tries that."
-    } else if result.verdict == RunVerdict::Pass && is_short && result.metrics.new_leader_s.is_none() {
+    } else if result.verdict == RunVerdict::Pass && is_short && result.figures.course.new_leader_s.is_none() {
         "The cut was shorter than a failover can take, so the run did not try one."
     } else {
         return None;

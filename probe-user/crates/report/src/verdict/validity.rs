@@ -1,7 +1,7 @@
 //! Whether the numbers of a run are results, and the harm that counts even if they are not.
 
 use netsplit_check::verdict::{RunResult, RunVerdict, figures::all_rows};
-use netsplit_history::{Accepted, FigureKind, Figures, Harm, Metrics, ZeroFrom};
+use netsplit_history::{Accepted, FigureKind, Figures, Harm, Course, ZeroFrom};
 use netsplit_run::suite::{RunRecord, SuiteVerdict};
 use netsplit_spec::document::in_a_row;
 
@@ -11,7 +11,7 @@ pub(crate) fn has_results(result: &RunResult) -> bool {
         RunVerdict::Invalid => false,
         RunVerdict::Error if !result.has_begun() || result.grounds.baseline.holds == Accepted::No => false,
         RunVerdict::Error => {
-            result.recording.is_some() || has_fault(&result.metrics) || !is_cut_short(result)
+            result.recording.is_some() || has_fault(&result.figures.course) || !is_cut_short(result)
         }
         RunVerdict::Pass | RunVerdict::Unknown | RunVerdict::NotAcceptable | RunVerdict::Fail => true,
     }
@@ -19,18 +19,18 @@ pub(crate) fn has_results(result: &RunResult) -> bool {
 
 /// Returns the same for a run of a suite. Its RTO is unknown if the cluster was not healthy before the fault.
 pub(crate) fn has_results_in_a_suite(run: &RunRecord) -> bool {
-    let (Some(figures), Some(metrics)) = (&run.figures, &run.metrics) else { return false };
+    let Some(figures) = &run.figures else { return false };
     match run.verdict {
         SuiteVerdict::Invalid => false,
         SuiteVerdict::Error | SuiteVerdict::Interrupted => {
-            has_fault(metrics) && figures.outage.value.is_some()
+            has_fault(&figures.course) && figures.outage.value.is_some()
         }
         _ => true,
     }
 }
 
-fn has_fault(metrics: &Metrics) -> bool {
-    metrics.zero.is_some_and(|zero| zero != ZeroFrom::Start)
+fn has_fault(course: &Course) -> bool {
+    course.zero.is_some_and(|zero| zero != ZeroFrom::Start)
 }
 
 fn is_cut_short(result: &RunResult) -> bool {

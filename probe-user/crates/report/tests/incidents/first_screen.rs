@@ -76,7 +76,7 @@ fn a_crash_a_switchover_and_a_lost_standby_have_no_warning_and_no_gap() {
 #[test]
 fn a_second_holder_of_the_address_is_harm_only_if_clients_can_reach_it() {
     let (unplugged, _) = judged(&folder("reasons/only-standby-unplugged"));
-    assert!(!unplugged.metrics.two_holders.is_empty());
+    assert!(!unplugged.metrics.course.two_holders.is_empty());
     assert_eq!(unplugged.figures.two_holders.as_ref().unwrap().value, Some(0.0));
     let text = printed(&unplugged);
     let (first, rest) = text.trim().split_once('\n').unwrap();

@@ -114,7 +114,7 @@ fn trend(measure: &Measure, new: Option<&Figure>, old: Option<&Figure>, margin: 
     let accepted = |figure: Option<&Figure>| figure.map_or(Accepted::Yes, |figure| figure.accepted);
     let is_less_accepted = accepted(new) > accepted(old);
     let Some((old, before)) = old.zip(value(old)) else {
-        // Early releases had only one client.
+        // The earlier run may have had only one client.
         let is_of_new_client = matches!(measure, Measure::UncountedLostWrites | Measure::SeenThenLost);
         let is_harm = measure.is_harm() && !is_of_new_client && value(new) > Some(0.0);
         return if is_harm || is_less_accepted {

@@ -3,23 +3,12 @@
 use super::measure::{Measure, Reading, Unit, known, measure};
 use netsplit_history::{Figure, Figures, OutageEnd};
 
-const CLUSTER: &str = "cluster_outage";
-const APPLICATION: &str = "application_outage";
-
-/// The metrics of a run do not have them, so [`reading`] takes them from its figures.
 pub(super) const MEASURES: &[Measure] = &[
-    measure(CLUSTER, "cluster took writes again after", Unit::Seconds, |_| Reading::Nothing),
-    measure(APPLICATION, "application worked again after", Unit::Seconds, |_| Reading::Nothing),
+    measure("cluster_outage", "cluster took writes again after", Unit::Seconds, |figures| {
+        of_outage(figures.outage_of_the_cluster(), figures.outage_end.as_ref())
+    }),
+    measure("application_outage", "application worked again after", Unit::Seconds, of_the_worst),
 ];
-
-/// Returns the value of the measure with this name, if it is one of [`MEASURES`].
-pub(super) fn reading(name: &str, figures: &Figures) -> Option<Reading> {
-    match name {
-        CLUSTER => Some(of_outage(figures.outage_of_the_cluster(), figures.outage_end.as_ref())),
-        APPLICATION => Some(of_the_worst(figures)),
-        _ => None,
-    }
-}
 
 fn of_the_worst(figures: &Figures) -> Reading {
     if figures.applications.iter().any(|one| one.defect.is_some()) {

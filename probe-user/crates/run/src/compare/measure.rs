@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{MEASURES, application};
 use Unit::{Count, Seconds, SecondsUntil};
 use netsplit_check::verdict::RunResult;
-use netsplit_history::{Accepted, Metrics, WRITE_PAUSE};
+use netsplit_history::{Accepted, Figure, FigureKind, Figures, WRITE_PAUSE};
 
 /// A number that a run can have.
 #[derive(Clone, Copy)]
@@ -16,20 +16,18 @@ pub struct Measure {
     /// Its name in reports.
     pub title: &'static str,
     pub unit: Unit,
-    pub read: fn(&Metrics) -> Reading,
+    pub read: fn(&Figures) -> Reading,
 }
 
 impl Measure {
     /// Returns its value in a run. A gap can hide an event, or a part of a figure, so such a run has no value.
     pub(super) fn of(&self, result: &RunResult) -> Reading {
-        if let Some(reading) = application::reading(self.name, &result.figures) {
-            return reading;
-        }
+        let reading = (self.read)(&result.figures);
         let figures = &result.figures;
-        let figures = [figures.outage_of_the_cluster(), &figures.lost_writes, &figures.split_brain];
-        let reading = (self.read)(&result.metrics);
-        let figure = FIGURES.iter().position(|it| it.name == self.name).map(|place| figures[place]);
-        let is_open = reading == Reading::NEVER || figure.is_some_and(|it| it.at_least || it.value.is_none());
+        let main = [figures.outage_of_the_cluster(), &figures.lost_writes, &figures.split_brain];
+        let figure = FIGURES.iter().position(|it| it.name == self.name).map(|place| main[place]);
+        let is_unseen = reading == Reading::NEVER && !application::MEASURES.iter().any(|it| it.name == self.name);
+        let is_open = is_unseen || figure.is_some_and(Figure::is_open);
         let has_gaps = !result.grounds.gaps.is_empty() && result.grounds.coverage.holds != Accepted::Yes;
         if is_open && has_gaps { Reading::Nothing } else { reading }
     }
@@ -97,7 +95,7 @@ pub(super) const fn measure(
     name: &'static str,
     title: &'static str,
     unit: Unit,
-    read: fn(&Metrics) -> Reading,
+    read: fn(&Figures) -> Reading,
 ) -> Measure {
     Measure { name, title, unit, read }
 }
@@ -105,57 +103,57 @@ pub(super) const fn measure(
 /// RTO, RPO and split brain.
 pub(super) const FIGURES: &[Measure] = &[
     measure("writes_stopped", "longest without writes", Seconds, |of| {
-        let written = of.writes_acknowledged.is_some();
-        known(of.longest_outage_s().or(written.then_some(0.0)))
+        let written = of.course.writes_acknowledged.is_some();
+        known(of.longest_stop_s().or(written.then_some(0.0)))
     }),
-    measure("writes_lost", "acknowledged writes lost", Count, |of| known(of.lost_writes())),
+    measure("writes_lost", "acknowledged writes lost", Count, |of| known(of.lost_writes.value)),
     measure("two_primaries", "two writable primaries", Seconds, |of| {
-        let watched = of.two_writable_primaries.is_some();
-        known(of.two_writable_primaries_s.or(watched.then_some(0.0)))
+        let watched = of.course.two_writable_primaries.is_some();
+        known(of.course.two_writable_primaries_s.or(watched.then_some(0.0)))
     }),
 ];
 
 /// The measures of how a run went.
 pub(super) const COURSE: &[Measure] = &[
-    measure("detection", "cluster reacted", SecondsUntil, |of| until(of.detection_s)),
-    measure("leader_lost", "leader lost", SecondsUntil, |of| until(of.leader_lost_s)),
-    measure("new_leader", "new leader", SecondsUntil, |of| until(of.new_leader_s)),
-    measure("writes_back", "first write back", SecondsUntil, |of| match of.writes_stopped_s {
-        Some(_) => until(of.writes_back_s),
+    measure("detection", "cluster reacted", SecondsUntil, |of| until(of.course.detection_s)),
+    measure("leader_lost", "leader lost", SecondsUntil, |of| until(of.course.leader_lost_s)),
+    measure("new_leader", "new leader", SecondsUntil, |of| until(of.course.new_leader_s)),
+    measure("writes_back", "first write back", SecondsUntil, |of| match of.course.writes_stopped_s {
+        Some(_) => until(of.course.writes_back_s),
         None => Reading::Nothing,
     }),
-    measure("member_lost", "node out of service", SecondsUntil, |of| until(of.member_lost_s)),
-    measure("member_back", "node back after revert", Seconds, |of| match of.member_lost_s {
-        Some(_) => until(of.member_back_after_revert_s),
+    measure("member_lost", "node out of service", SecondsUntil, |of| until(of.course.member_lost_s)),
+    measure("member_back", "node back after revert", Seconds, |of| match of.course.member_lost_s {
+        Some(_) => until(of.course.member_back_after_revert_s),
         None => Reading::Nothing,
     }),
-    measure("writes_failed", "write attempts failed", Count, |of| known_count(of.writes_failed)),
-    measure("writes_unknown", "writes with an unknown result", Count, |of| known_count(of.writes_unknown)),
+    measure("writes_failed", "write attempts failed", Count, |of| known_count(of.course.writes_failed)),
+    measure("writes_unknown", "writes with an unknown result", Count, |of| known_count(of.course.writes_unknown)),
 ];
 
 /// How fast the client `app` wrote under the fault.
 pub(super) const SPEED: &[Measure] = &[
     measure("write_rate", "writes a second under the fault", Count, |of| {
-        known(of.under_the_fault.map(|speed| speed.per_second))
+        known(of.speed_of_app.map(|speed| speed.per_second))
     }),
     measure("latency_median", "median latency under the fault, ms", Count, |of| {
-        known_count(of.under_the_fault.and_then(|speed| speed.median_ms))
+        known_count(of.speed_of_app.and_then(|speed| speed.median_ms))
     }),
     measure("latency_tail", "p99 latency under the fault, ms", Count, |of| {
-        known_count(of.under_the_fault.and_then(|speed| speed.p99_ms))
+        known_count(of.speed_of_app.and_then(|speed| speed.p99_ms))
     }),
 ];
 
 /// The measures of a run with clients in several places. Scripts read the columns of a CSV by their order, so these come last.
 pub(super) const OF_PLACES: &[Measure] =
-    &[measure("stranded", "partial outage", Seconds, |of| known(of.stranded_s))];
+    &[measure("stranded", "partial outage", Seconds, |of| known(of.value(FigureKind::Stranded)))];
 
-/// The measures of the standbys. They are newer still.
+/// The measures of the standbys.
 pub(super) const OF_STANDBYS: &[Measure] = &[
-    measure("unreplicated", "writes reached no standby", Seconds, |of| known(of.unreplicated_s)),
+    measure("unreplicated", "writes reached no standby", Seconds, |of| known(of.value(FigureKind::Unreplicated))),
     measure("read_outage", "clients could not read", Seconds, |of| {
         // As with writes, a short pause is no outage.
-        known(of.read_outage_s.map(|seconds| if seconds < WRITE_PAUSE.as_secs_f64() { 0.0 } else { seconds }))
+        known(of.value(FigureKind::ReadOutage).map(|seconds| if seconds < WRITE_PAUSE.as_secs_f64() { 0.0 } else { seconds }))
     }),
 ];
 
@@ -166,13 +164,13 @@ pub(super) const NEED_ROLES: [&str; 5] =
 /// The measures that include the clients that do not count.
 pub(super) const OF_ALL_CLIENTS: &[Measure] = &[
     measure("lost_anywhere", "lost by all clients", Count, |of| {
-        known_count(of.all_clients.as_ref().and_then(|all| all.lost_writes_anywhere))
+        known_count(of.all_clients.and_then(|all| all.lost_writes))
     }),
     measure("outage_anywhere", "longest wait of any client", Seconds, |of| {
-        known(of.all_clients.as_ref().and_then(|all| all.outage_anywhere_s))
+        known(of.all_clients.and_then(|all| all.outage_s))
     }),
     measure("stalest_read", "stalest read", Seconds, |of| {
-        known(of.all_clients.as_ref().and_then(|all| all.stalest_read_s))
+        known(of.value(FigureKind::StaleReads))
     }),
 ];
 
@@ -198,8 +196,13 @@ impl Measure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_history::metrics;
+    use netsplit_scenario::Scenario;
     use netsplit_stories::Story;
+
+    fn figures(story: &Story) -> Figures {
+        let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\n[[step]]\nwait = '1s'").unwrap();
+        RunResult::of("r", &scenario, &story.events).figures
+    }
 
     #[test]
     fn names_are_plain_and_differ() {
@@ -210,25 +213,26 @@ mod tests {
 
     #[test]
     fn an_event_that_never_happened_differs_from_one_that_was_not_observed() {
-        let read = |name: &str, metrics: &Metrics| (Measure::named(name).expect("there").read)(metrics);
-        let failover = metrics(&Story::failover().events);
+        let read = |name: &str, figures: &Figures| (Measure::named(name).expect("there").read)(figures);
+        let failover = figures(&Story::failover());
         assert_eq!(read("new_leader", &failover), Reading::Number(22.0));
         assert_eq!(read("writes_stopped", &failover), Reading::Number(25.0));
         assert_eq!(read("session_hung", &failover), Reading::Nothing, "no session was kept open");
         let quiet =
-            metrics(&Story::healthy().writing(-5.0, 20.0).applied(0.0, "pg1").reverted(9.0, "pg1").events);
+            figures(&Story::healthy().writing(-5.0, 20.0).applied(0.0, "pg1").reverted(9.0, "pg1"));
         assert_eq!(read("new_leader", &quiet), Reading::NEVER);
         assert_eq!(read("writes_stopped", &quiet), Reading::Number(0.0));
         assert_eq!(read("writes_back", &quiet), Reading::Nothing, "they never stopped");
         assert_eq!(read("two_primaries", &quiet), Reading::Number(0.0));
-        assert_eq!(read("two_primaries", &Metrics::default()), Reading::Nothing);
+        assert_eq!(read("two_primaries", &figures(&Story::default())), Reading::Nothing);
     }
 
     #[test]
     fn a_short_pause_of_reads_is_no_outage() {
         for (seconds, expected) in [(0.1, 0.0), (28.0, 28.0)] {
-            let metrics = Metrics { read_outage_s: Some(seconds), ..Metrics::default() };
-            assert_eq!((OF_STANDBYS[1].read)(&metrics), Reading::Number(expected));
+            let mut figures = figures(&Story::default());
+            figures.read_outage = Some(Figure { value: Some(seconds), ..Figure::unknown("") });
+            assert_eq!((OF_STANDBYS[1].read)(&figures), Reading::Number(expected));
         }
     }
 

@@ -8,9 +8,9 @@ use netsplit_spec::cluster::Timings;
 pub(super) use netsplit_spec::cluster::lab_setting::FIRST_WORDS as SETTINGS;
 
 pub(super) const MEASURES: &[Measure] = &[
-    measure("rest_timeouts", "REST API timed out", Seconds, |of| known(of.clients.rest_timeouts_s)),
-    measure("rest_refusals", "REST API refused", Seconds, |of| known(of.clients.rest_refusals_s)),
-    measure("rest_resets", "REST API reset", Seconds, |of| known(of.clients.rest_resets_s)),
+    measure("rest_timeouts", "REST API timed out", Seconds, |of| known(of.course.clients.rest_timeouts_s)),
+    measure("rest_refusals", "REST API refused", Seconds, |of| known(of.course.clients.rest_refusals_s)),
+    measure("rest_resets", "REST API reset", Seconds, |of| known(of.course.clients.rest_resets_s)),
 ];
 
 /// Keys of a scenario's `[lab]` table.

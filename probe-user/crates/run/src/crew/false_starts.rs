@@ -9,7 +9,7 @@ const MOST: usize = 3;
 /// Returns whether a run had a healthy cluster, tried to start an application, and failed before any fault.
 pub(super) fn is_false_start(run: &RunResult) -> bool {
     run.verdict == RunVerdict::Error
-        && run.metrics.zero == Some(ZeroFrom::Start)
+        && run.figures.course.zero == Some(ZeroFrom::Start)
         && !run.figures.applications.is_empty()
 }
 

@@ -64,14 +64,13 @@ impl Attempt<'_> {
         loop {
             let is_late = BootInstant::now().since(began) >= TRIAL || (self.stop)();
             let why = match self.read_on_leader(group, READ) {
-                Ok(kept) if let Some(row) = rows_of_app(kept.run, &kept.ids, &written).lost.first() => {
-                    let id = kept.run.id(0, *row);
+                Ok(kept) if let Some(id) = first_missing(&written, kept.run, &kept.ids) => {
                     format!("`read` does not print the id {id}, which was written to the healthy cluster")
                 }
                 Ok(kept) => {
                     let copies = self.read_on_others(group, &kept, TRIAL);
                     let all: Option<Vec<_>> = copies.iter().map(|(_, ids)| ids.as_ref().ok()).collect();
-                    let has_all = |ids: &&Vec<u64>| rows_of_app(kept.run, ids, &written).lost.is_empty();
+                    let has_all = |ids: &&Vec<u64>| first_missing(&written, kept.run, ids).is_none();
                     let works_everywhere = all.as_ref().is_some_and(|all| all.iter().all(has_all));
                     // A node that answers may only be behind.
                     if works_everywhere || all.is_none() || is_late {
@@ -201,7 +200,6 @@ impl Attempt<'_> {
         let plans = events.iter().filter_map(Event::after::<ClientPlan>);
         let clients: Vec<_> = plans.map(|plan| plan.name.clone()).collect();
         let leader = Some(kept.leader.as_str());
-        self.tell(group, leader, rows_of_app(kept.run, &kept.ids, &self.acknowledged(group)));
         let parts = kept.ids.iter().filter_map(|id| kept.run.parts(*id));
         let named = parts.filter_map(|(client, row)| Some((clients.get(client)?.as_str(), row)));
         self.tell(group, leader, RowsTwice::among(&kept.store, named));
@@ -291,9 +289,7 @@ fn unless_stale(kept: Kept, events: &[Event]) -> Result<Kept, String> {
     }
     match unseen {
         Some((node, _))
-            if written
-                .last()
-                .is_some_and(|last| rows_of_app(kept.run, &kept.ids, &written).lost.contains(last)) =>
+            if written.last().is_some_and(|last| !kept.ids.contains(&kept.run.id(0, *last))) =>
         {
             Err(format!(
                 "{} lacks the last acknowledged write, and {node} is not seen and may lead",
@@ -309,10 +305,8 @@ fn acknowledged_row(event: &Event) -> Option<u64> {
     Some(event.write_by(APP).filter(|write| write.outcome == WriteOutcome::Acknowledged)?.id)
 }
 
-fn rows_of_app(run: RunNumber, ids: &[u64], acknowledged: &BTreeSet<u64>) -> RowsFound {
-    let parts = ids.iter().filter_map(|id| run.parts(*id));
-    RowsFound::of(
-        acknowledged,
-        &parts.filter(|(client, _)| *client == 0).map(|(_, row)| row).collect::<Vec<_>>(),
-    )
+/// Returns the id of the first of these rows of `app` that a node lacks.
+fn first_missing(rows: &BTreeSet<u64>, run: RunNumber, ids: &[u64]) -> Option<u64> {
+    let ids: BTreeSet<_> = ids.iter().collect();
+    rows.iter().map(|row| run.id(0, *row)).find(|id| !ids.contains(id))
 }

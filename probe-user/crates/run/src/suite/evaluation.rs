@@ -12,6 +12,7 @@ use super::{
 };
 use netsplit_check::verdict::{RunResult, deviations, figures::accepted_because, measured};
 use netsplit_history::milliseconds;
+use netsplit_check::verdict::Metrics;
 
 impl SuiteResult {
     /// Judges a suite from its journal and its runs, by directory. `id` is the name of its own directory. Pure.
@@ -155,7 +156,7 @@ fn runs_of(id: &str, entries: &[SuiteJournalEntry], results: &BTreeMap<String, R
             waiting_s: milliseconds(health_s + result.map_or(0.0, waited_s)),
             expectations: result.map_or_default(|result| result.expectations.clone()),
             figures: result.map(|result| result.figures.clone()),
-            metrics: result.map(|result| result.metrics.clone()),
+            metrics: result.map(|result| Metrics::of(&result.figures)),
             lab: result.and_then(name_of_lab),
             environment: None,
             healing,

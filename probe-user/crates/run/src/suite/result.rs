@@ -12,7 +12,8 @@ use super::{
     time::TimeSplit,
 };
 use netsplit_check::verdict::{RunResult, RunVerdict};
-use netsplit_history::{Figures, Metrics};
+use netsplit_check::verdict::Metrics;
+use netsplit_history::Figures;
 use netsplit_protocol::events::Environment;
 use netsplit_scenario::{Judgement, Row};
 

@@ -70,9 +70,9 @@ impl<'e> Selection<'e> {
             (least, Some(most)) => format!("{least} to {most} acknowledged writes are lost"),
         };
         let (history, writers) = (&self.evidence.history, || self.writers.iter());
-        let lost: Option<u64> = writers().map(|client| Some(history.lost_by(client)?.len() as u64)).sum();
+        let lost: Option<u64> = writers().map(|client| Some(client.lost()?.len() as u64)).sum();
         let found = match lost.filter(|_| !self.writers.is_empty()) {
-            None if self.writers.is_empty() && self.evidence.metrics.writes_lost.is_some() => {
+            None if self.writers.is_empty() && self.evidence.course.writes_lost.is_some() => {
                 Evaluation::unknown(expected, "no client wrote")
             }
             None => Evaluation::unknown(expected, "the rows were not read back after the run"),
@@ -87,7 +87,8 @@ impl<'e> Selection<'e> {
             Some(lost) => {
                 let written: usize = writers().map(|client| client.acknowledged().count()).sum();
                 let is_met = (at_least..=at_most.unwrap_or(u64::MAX)).contains(&lost);
-                let read_s = history.rows_found.as_ref().and_then(|(at, _)| self.evidence.seconds(*at));
+                let read = history.client(APP).and_then(|app| app.rows.as_ref());
+                let read_s = read.and_then(|(at, _)| self.evidence.seconds(*at));
                 Evaluation::met(is_met, expected, format!("{lost} of {written} lost")).at(read_s)
             }
         };

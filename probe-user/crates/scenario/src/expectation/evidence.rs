@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Expression, Scope};
 use netsplit_base::clock::{BootInstant, in_seconds};
 use netsplit_history::{
-    Coverage, History, Metrics, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault,
+    Coverage, History, Course, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault,
     in_order, leaders_of_groups, member_back, new_leader, setup, sources_of_lead, touched, transitions, zero,
 };
 use netsplit_protocol::events::{Environment, Event, EventKind, Watched};
@@ -23,7 +23,8 @@ pub struct Evidence<'run> {
     /// The events, sorted by the boot clock.
     pub events: Vec<&'run Event>,
     pub transitions: Vec<Transition>,
-    pub metrics: Metrics,
+    /// The part of the figures that needs no limits.
+    pub course: Course,
     /// The run's zero; `None` if nothing was recorded.
     pub zero: Option<Zero>,
     /// When the first cut came into force.
@@ -65,7 +66,7 @@ impl<'run> Evidence<'run> {
         let (coverage, transitions) = (Coverage::of(&ordered), transitions(events));
         let history = zero.map_or_default(|zero| History::of(&ordered, zero));
         let mut evidence = Self {
-            metrics: zero.map_or_default(|zero| Metrics::measure(&ordered, &history, &transitions, zero)),
+            course: zero.map_or_default(|zero| Course::measure(&ordered, &history, &transitions, zero)),
             with_pauses: coverage
                 .clone()
                 .with(history.clients.iter().flat_map(|client| client.pauses.clone())),
@@ -88,10 +89,10 @@ impl<'run> Evidence<'run> {
         evidence
     }
 
-    /// Removes the time of each change that was seen late from the metrics, because that time is unknown.
+    /// Removes the time of each change that was seen late from the course, because that time is unknown.
     fn forget_times_seen_late(&mut self) {
-        let Metrics { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
-            &mut self.metrics;
+        let Course { detection_s, leader_lost_s, new_leader_s, streaming_lost_s, member_lost_s, .. } =
+            &mut self.course;
         for at_s in [detection_s, streaming_lost_s, member_lost_s] {
             at_s.take_if(|at_s| was_seen_late(&self.transitions, *at_s, false));
         }
@@ -102,33 +103,33 @@ impl<'run> Evidence<'run> {
             at_s.take_if(|at_s| was_seen_late(&of_lead, *at_s, false));
         }
         if self.was_leader_lost_unseen() {
-            self.metrics.leader_lost_s = None;
+            self.course.leader_lost_s = None;
         }
         if let Some((_, back)) = member_back(&self.events)
             && self.coverage.late_since(&member_sources(&self.events), back).is_some()
         {
-            self.metrics.member_back_s = None;
-            self.metrics.member_back_after_revert_s = None;
+            self.course.member_back_s = None;
+            self.course.member_back_after_revert_s = None;
         }
     }
 
     /// Returns whether the old leader was not seen when it lost the lead. A successor then shows only that it has lost the lead by now.
     fn was_leader_lost_unseen(&self) -> bool {
-        let lost = self.transitions.iter().find(|change| Some(change.at_s) == self.metrics.leader_lost_s);
+        let lost = self.transitions.iter().find(|change| Some(change.at_s) == self.course.leader_lost_s);
         let Some(lost) = lost else { return false };
         let old_leader = self.start.holder().map(str::to_owned);
         let sources = sources_of_lead(self.last.kind, old_leader.as_slice());
         self.coverage.late_since(&sources, lost.at).is_some()
     }
 
-    /// Returns the metrics for a result. They lack the times of an outage if a gap hides its beginning or its end.
-    pub fn exact_metrics(&self) -> Metrics {
-        let mut metrics = self.metrics.clone();
-        let mut times = metrics.writes_stopped_s.into_iter().chain(metrics.writes_back_s);
+    /// Returns the course for a result. It lacks the times of an outage if a gap hides its beginning or its end.
+    pub fn exact_course(&self) -> Course {
+        let mut course = self.course.clone();
+        let mut times = course.writes_stopped_s.into_iter().chain(course.writes_back_s);
         if times.any(|at_s| was_seen_late(&self.transitions, at_s, true)) {
-            (metrics.writes_stopped_s, metrics.writes_back_s) = (None, None);
+            (course.writes_stopped_s, course.writes_back_s) = (None, None);
         }
-        metrics
+        course
     }
 
     /// Evaluates a time span for this run, from the cluster's timings and the length of the cut.
@@ -260,11 +261,11 @@ pub(super) fn member_sources(ordered: &[&Event]) -> Vec<Watched> {
 
 /// Returns whether no outage was seen of clients that may notice none. If they find the leader themselves, an outage begins at once, and a
 /// quick failover is too short to be one. A pooler lets them write to a primary whose port is cut.
-pub(crate) fn uninterrupted(events: &[&Event], metrics: &Metrics) -> bool {
+pub(crate) fn uninterrupted(events: &[&Event], course: &Course) -> bool {
     let setup = setup(events);
     (setup.haproxy == Some(false) || setup.pooled)
-        && metrics.writes_acknowledged.is_some()
-        && metrics.writes_stopped_s.is_none()
+        && course.writes_acknowledged.is_some()
+        && course.writes_stopped_s.is_none()
 }
 
 /// When a condition was first true.

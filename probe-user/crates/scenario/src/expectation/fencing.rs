@@ -12,7 +12,7 @@ use netsplit_spec::{
 
 /// Which nodes the cluster has to fence.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ExpectedFencing {
+pub struct ExpectedFencing {
     /// One of these has to be fenced.
     pub(super) node: Role,
     /// The same in a cluster of two nodes, of which neither has a majority.

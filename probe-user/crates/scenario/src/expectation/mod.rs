@@ -1,7 +1,7 @@
 //! Expectations: conditions that the record must meet. Each kind has one arm here, and each family one file.
 //!
-//! A [`NodeCondition`] is a condition on a node at one moment. Neither its states nor [`Check`] can grow, so a new
-//! expectation needs a hidden field of [`Expectation`], an entry in `table`, and a pure function from [`Evidence`] to an evaluation in its family's file.
+//! A [`NodeCondition`] is a condition on a node at one moment. A new expectation needs a variant of [`Check`], an entry in `table`, and a
+//! pure function from [`Evidence`] to an evaluation in its family's file.
 
 mod clients;
 mod evidence;
@@ -26,7 +26,7 @@ use clients::Selection;
 use evidence::FirstTime;
 pub(crate) use evidence::uninterrupted;
 pub use evidence::{Evaluation, Evidence, ExpectationVerdict, Judgement};
-use fencing::ExpectedFencing;
+pub use fencing::ExpectedFencing;
 pub use freshness::Amount;
 pub use origin::TimeOrigin;
 use patroni::log;
@@ -58,10 +58,6 @@ pub struct Expectation {
     pub check: Check,
     /// The field `abort`: whether the run ends its faults as soon as this can no longer be met.
     pub abort: bool,
-    /// The field `unless_address_moves` of `writes-continue`: how long writes may stop if a virtual address went to another machine.
-    pub unless_address_moves: Option<Expression>,
-    /// The fields of `fenced`. Its `check` is then [`Check::NewLeader`], which only holds its window.
-    pub(crate) fenced: Option<ExpectedFencing>,
 }
 
 /// The condition that must be true.
@@ -80,6 +76,8 @@ pub enum Check {
     },
     /// `leader-is`: the node holds the leader key at the end.
     LeaderIs(Role),
+    /// `fenced`: the cluster fences a node.
+    Fenced(ExpectedFencing, Window),
     /// `server`, `rest`, `port`, …: a condition on a node at one moment.
     Seen(NodeCondition, Timing),
     /// `member-back`: every node that was cut takes part again, after the last revert.
@@ -92,7 +90,10 @@ pub enum Check {
         at_most: Option<Expression>,
     },
     /// `writes-continue`: no outage in the whole run.
-    WritesContinue,
+    WritesContinue {
+        /// How long writes may stop if a virtual address went to another machine.
+        unless_address_moves: Option<Expression>,
+    },
     /// `writes-back`: the first acknowledged write after the outage.
     WritesBack(Window),
     /// `no-acknowledged-write-lost`, `acknowledged-writes-lost`: the client's rows, read back after the run.
@@ -125,6 +126,7 @@ impl Check {
     pub(crate) fn node(&self) -> Option<&Role> {
         match self {
             Self::LeaderIs(node) | Self::Tracebacks { node, .. } | Self::Lag { node, .. } => Some(node),
+            Self::Fenced(fencing, _) => Some(&fencing.node),
             Self::Seen(condition, _) => Some(&condition.node),
             Self::LogContains(logged, _) | Self::LogLacks(logged) => Some(&logged.node),
             _ => None,
@@ -136,6 +138,7 @@ impl Check {
         let window = match self {
             Self::LeaderLost(window)
             | Self::NewLeader(window)
+            | Self::Fenced(_, window)
             | Self::MemberBack(window)
             | Self::WritesBack(window)
             | Self::Seen(_, Timing::Within(window)) => window,
@@ -210,7 +213,7 @@ fn has_an_address_moved(evidence: &Evidence<'_>) -> bool {
 impl Expectation {
     /// Returns the role of the nodes that it is about, if it names one.
     pub(crate) fn node(&self) -> Option<&Role> {
-        self.fenced.as_ref().map_or(self.check.node(), |fenced| Some(&fenced.node))
+        self.check.node()
     }
 
     /// Returns whether it is judged in this run. Nothing is expected of a load balancer that is not there, or that sends no clients to the
@@ -219,7 +222,6 @@ impl Expectation {
         // The leader among peers is only the node that `app` writes to, and a client moves for any reason.
         let roles = &evidence.start.roles;
         let needs_a_leader = match self.check {
-            _ if self.fenced.is_some() => false,
             Check::LeaderUnchanged { .. } => true,
             Check::LeaderLost(_) | Check::NewLeader(_) => roles.written_to().is_none(),
             _ => false,
@@ -238,9 +240,10 @@ impl Expectation {
     /// group, and all others about the first.
     pub fn is_about(&self, group: Word, is_first: bool) -> bool {
         match (&self.check, self.check.node()) {
+            (Check::Fenced(..), _) => is_first,
             (_, Some(Role::LeaderOf(named))) => *named == group,
             (
-                Check::WritesContinue
+                Check::WritesContinue { .. }
                 | Check::WritesStop { window: None, .. }
                 | Check::WritesBack(Window { after: TimeOrigin::Hit, not_before: None, .. })
                 | Check::WritesLost { at_least: 0, .. }
@@ -269,7 +272,7 @@ impl Expectation {
             Check::WritesLost { at_least: 0, .. } => {
                 self.client.as_deref().is_none_or(|client| client == "*")
             }
-            Check::WritesContinue | Check::WritesStop { window: None, .. } => self.client.is_none(),
+            Check::WritesContinue { .. } | Check::WritesStop { window: None, .. } => self.client.is_none(),
             check => matches!(check, Check::TwoWritablePrimaries { at_least: None, .. }),
         };
         Judgement {
@@ -287,10 +290,8 @@ impl Expectation {
         let clients = || Selection::new(evidence, self.client.as_deref().unwrap_or(APP));
         match &self.check {
             Check::LeaderLost(window) => leader::lost(evidence, window),
-            Check::NewLeader(window) => match &self.fenced {
-                Some(fenced) => fenced.evaluate(evidence, window),
-                None => leader::elected(evidence, window),
-            },
+            Check::NewLeader(window) => leader::elected(evidence, window),
+            Check::Fenced(fencing, window) => fencing.evaluate(evidence, window),
             Check::LeaderUnchanged { after, length } => leader::unchanged(evidence, after, length.as_ref()),
             Check::LeaderIs(node) => leader::is(evidence, node),
             Check::Seen(condition, timing) => seen::seen(evidence, condition, timing),
@@ -298,7 +299,7 @@ impl Expectation {
             Check::WritesStop { window, at_most } => {
                 clients().judge_outages(|writer| writer.stop(window.as_ref(), at_most.as_ref()))
             }
-            Check::WritesContinue => match &self.unless_address_moves {
+            Check::WritesContinue { unless_address_moves } => match unless_address_moves {
                 Some(at_most) if has_an_address_moved(evidence) => {
                     let mut found = clients().judge_outages(|writer| writer.stop(None, Some(at_most)));
                     found.expected += ", while the virtual address moves";

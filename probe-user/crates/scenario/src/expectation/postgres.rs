@@ -68,8 +68,8 @@ pub(super) fn two_writable(
         Err(why) => return Evaluation::unknown(TWO_WRITABLE, why),
     };
     let expected = allowed.in_words();
-    let windows = evidence.metrics.two_writable_primaries.as_deref().unwrap_or_default();
-    let seconds = evidence.metrics.two_writable_primaries_s;
+    let windows = evidence.course.two_writable_primaries.as_deref().unwrap_or_default();
+    let seconds = evidence.course.two_writable_primaries_s;
     let met = allowed.allows(seconds);
     let observed = match (seconds, windows.first()) {
         (Some(seconds), Some(window)) => format!("{} for {seconds:.1} s", window.nodes.join(" and ")),
@@ -92,7 +92,7 @@ pub(super) fn two_writable(
 /// Checks whether a primary began a new timeline.
 pub(super) fn timeline(evidence: &Evidence<'_>, grows: bool) -> Evaluation {
     let expected = if grows { "the WAL timeline grows" } else { "the WAL timeline stays the same" };
-    let (Some(before), Some(after)) = (evidence.metrics.timeline_before, evidence.metrics.timeline_after)
+    let (Some(before), Some(after)) = evidence.course.timelines
     else {
         return Evaluation::unknown(expected, "no primary's timeline was seen");
     };

@@ -40,7 +40,7 @@ pub(super) const STAYED: &str = "the nodes take part, and were not seen to leave
 /// Returns whether the nodes that had a cut or an action serve, without having been away.
 pub(super) fn have_stayed(evidence: &Evidence<'_>) -> bool {
     MemberReturn::of(&evidence.events).is_none()
-        && evidence.metrics.member_lost_s.is_none()
+        && evidence.course.member_lost_s.is_none()
         && touched(&evidence.events).iter().all(|node| evidence.last.serves(node))
 }
 

@@ -50,8 +50,11 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 18] = [
         },
     ),
     (
-        FENCED,
-        |table, steps| Ok(Check::NewLeader(Window::read(table, steps)?)),
+        "fenced",
+        |table, steps| {
+            let (window, fencing) = (Window::read(table, steps), ExpectedFencing::read(table));
+            Ok(Check::Fenced(fencing?, window?))
+        },
         |when| {
             let node = "The nodes of which one must be fenced. The default is every node.";
             let most = "How many nodes may be fenced in the whole run. With 0, none has to be, and `within` says how long to watch.";
@@ -76,7 +79,10 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 18] = [
     }),
     (
         "writes-continue",
-        |_, _| Ok(Check::WritesContinue),
+        |table, _| {
+            let unless_address_moves = table.optional(UNLESS_ADDRESS_MOVES).map(Expression::read).transpose()?;
+            Ok(Check::WritesContinue { unless_address_moves })
+        },
         |when| {
             let about = "How long writes may stop if a fault hits the holder of a virtual address, and another machine takes that over.";
             kind(when, vec![Key::optional(UNLESS_ADDRESS_MOVES, expression(about))])
@@ -145,7 +151,6 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 18] = [
     }),
 ];
 
-const FENCED: &str = "fenced";
 const UNLESS_ADDRESS_MOVES: &str = "unless_address_moves";
 
 /// The expectations that are about one client.
@@ -183,13 +188,6 @@ impl Expectation {
             Word::Own(read) => read(&table, steps),
             Word::Node(spec) => seen(spec, &table, steps),
         };
-        let unless_address_moves = match check {
-            Ok(Check::WritesContinue) => {
-                table.optional(UNLESS_ADDRESS_MOVES).map(Expression::read).transpose()
-            }
-            _ => Ok(None),
-        };
-        let fenced = (that.text()? == FENCED).then(|| ExpectedFencing::read(&table)).transpose();
         table.finish();
         let (check, abort) = (check?, abort?);
         if let Some(value) = abort
@@ -208,8 +206,6 @@ impl Expectation {
             client: client?,
             check,
             abort: abort.is_some(),
-            unless_address_moves: unless_address_moves?,
-            fenced: fenced?,
         })
     }
 

@@ -59,5 +59,5 @@ impl Condition {
 fn have_gone_on(evidence: &Evidence<'_>) -> bool {
     let Some(last) = writing(&evidence.events) else { return false };
     let is_replaced = evidence.last.holder().zip(last.node).is_some_and(|(leader, node)| leader != node);
-    evidence.metrics.writes_stopped_s.is_none() && !is_replaced
+    evidence.course.writes_stopped_s.is_none() && !is_replaced
 }

@@ -9,7 +9,7 @@ use crate::{
     uninterrupted,
 };
 use netsplit_history::{
-    MemberReturn, Metrics, View, by_group, in_order, lacks_now, metrics, patroni::renews_the_key, writing,
+    MemberReturn, Course, View, by_group, in_order, lacks_now, course, patroni::renews_the_key, writing,
 };
 use netsplit_protocol::events::{Environment, Event, EventKind, LogEntry, PatroniRound, StepMark, Watched};
 use netsplit_spec::{
@@ -125,11 +125,11 @@ impl Condition {
 
     fn holds_in_group(&self, events: &[Event], nodes: &[&str], timings: Timings) -> bool {
         match self {
-            Self::LeaderLost => metrics(events).leader_lost_s.is_some(),
-            Self::NewLeader => metrics(events).new_leader_s.is_some(),
+            Self::LeaderLost => course(events).leader_lost_s.is_some(),
+            Self::NewLeader => course(events).new_leader_s.is_some(),
             Self::HasLeader => View::after(in_order(events)).holder().is_some(),
-            Self::WritesStopped => metrics(events).writes_stopped_s.is_some(),
-            Self::WritesBack => writes_back(&in_order(events), &metrics(events), nodes, timings),
+            Self::WritesStopped => course(events).writes_stopped_s.is_some(),
+            Self::WritesBack => writes_back(&in_order(events), &course(events), nodes, timings),
             Self::Writing => writing(&in_order(events)).is_some(),
             Self::MemberBack => MemberReturn::of(&in_order(events))
                 .is_some_and(|member| member.back.is_some() || member.lacks_only_a_reader),
@@ -174,7 +174,7 @@ fn is_renewed_in_silence(events: &[Event], timings: Timings) -> bool {
 
 /// Returns whether clients write again after an outage, or the step has waited long enough for an outage that did not come. Writes to a
 /// node that has lost the leader key do not count.
-fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Timings) -> bool {
+fn writes_back(events: &[&Event], course: &Course, nodes: &[&str], timings: Timings) -> bool {
     let view = View::after(events.iter().copied());
     let last_write = events.iter().rfind(|event| event.write_by(APP).is_some());
     if let Some(written_to) = last_write.and_then(|write| write.node.as_deref())
@@ -183,26 +183,26 @@ fn writes_back(events: &[&Event], metrics: &Metrics, nodes: &[&str], timings: Ti
     {
         return false;
     }
-    if metrics.writes_back_s.is_some() {
+    if course.writes_back_s.is_some() {
         // That was the first outage, and another one may have begun.
         return writing(events).is_some();
     }
-    let Some(patience) = patience_for_an_outage(events, metrics, &view, nodes, timings) else { return false };
-    let goes_on = metrics.writes_stopped_s.is_none() && view.holder().is_some() && view.writable().len() < 2;
+    let Some(patience) = patience_for_an_outage(events, course, &view, nodes, timings) else { return false };
+    let goes_on = course.writes_stopped_s.is_none() && view.holder().is_some() && view.writable().len() < 2;
     goes_on && writing(events).is_some() && time_in_step(events).is_some_and(|waited| waited >= patience)
 }
 
 /// Returns how long the step waits for an outage that has not come. Returns `None` if one can still come at any time.
 fn patience_for_an_outage(
     events: &[&Event],
-    metrics: &Metrics,
+    course: &Course,
     view: &View,
     nodes: &[&str],
     timings: Timings,
 ) -> Option<Duration> {
     let is_calm = !has_cut_in_force(events) && view.healthy(nodes);
-    if uninterrupted(events, metrics) {
-        let may_fail_over = !is_calm && metrics.new_leader_s.is_none();
+    if uninterrupted(events, course) {
+        let may_fail_over = !is_calm && course.new_leader_s.is_none();
         return Some(if may_fail_over { time_to_fail_over(events, timings) } else { UNDISTURBED });
     }
     if is_calm {

@@ -102,7 +102,7 @@ impl Oracle<'_> {
     }
 
     pub(super) fn check_metrics(&mut self) {
-        let (truth, metrics) = (self.truth, &self.result.metrics);
+        let (truth, metrics) = (self.truth, &self.result.metrics.course);
         let stops: Vec<_> = self.stops().collect();
         let is_sure = stops.iter().any(|it| is_stop(it.length()) == Fact::True);
         let is_over = stops.iter().all(|it| it.to + self.slack < truth.clients_ended);

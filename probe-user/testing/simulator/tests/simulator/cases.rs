@@ -109,7 +109,7 @@ fn an_old_primary_that_never_streams_again_is_not_acceptable() {
     let mut case = cut(System::Patroni, 0, &[Expect::NewLeader(8)]);
     case.behaviour.stays_broken = true;
     let run = truthful(case.clone());
-    assert_eq!((run.result.verdict, run.result.metrics.member_back_s), (RunVerdict::NotAcceptable, None));
+    assert_eq!((run.result.verdict, run.result.metrics.course.member_back_s), (RunVerdict::NotAcceptable, None));
     case.script.limits.recovery = Recovery::Any;
     assert_eq!(truthful(case).result.verdict, RunVerdict::Pass);
 }
@@ -148,9 +148,9 @@ fn a_gap_after_the_recovery_does_not_make_it_late() {
 fn a_change_that_was_seen_late_has_no_time() {
     let mut case = cut(System::Patroni, 0, &[]);
     case.disturbances = under_the_fault(Hindrance::StoreUnseen, 1000, 9000);
-    assert_eq!(truthful(case.clone()).result.metrics.new_leader_s, None);
+    assert_eq!(truthful(case.clone()).result.metrics.course.new_leader_s, None);
     case.disturbances = under_the_fault(Hindrance::Stall(OBSERVER), 3500, 6000);
-    assert_eq!(truthful(case).result.metrics.writes_back_s, None);
+    assert_eq!(truthful(case).result.metrics.course.writes_back_s, None);
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn a_leader_that_is_started_again_is_back_when_it_takes_writes() {
     let mut case = cut(System::Patroni, 0, &[]);
     case.script.faults = vec![Fault::Stop { node: 0 }];
     (case.behaviour.fails_over, case.behaviour.rejoin) = (false, 4000);
-    let back = truthful(case).result.metrics.member_back_after_revert_s;
+    let back = truthful(case).result.metrics.course.member_back_after_revert_s;
     assert!(back.is_some_and(|back| (back - 4.0).abs() < 0.5), "{back:?}");
 }
 
@@ -166,7 +166,7 @@ fn a_leader_that_is_started_again_is_back_when_it_takes_writes() {
 fn a_leader_that_was_not_seen_has_lost_the_lead_at_an_unknown_time() {
     let mut case = cut(System::Commands, 0, &[]);
     case.disturbances = under_the_fault(Hindrance::Stall(0), 1000, 9000);
-    assert_eq!(truthful(case).result.metrics.leader_lost_s, None);
+    assert_eq!(truthful(case).result.metrics.course.leader_lost_s, None);
 }
 
 #[test]

@@ -58,7 +58,7 @@ pub(crate) fn by_node<'r>(run: &Run<'r>) -> Vec<Lost<'r>> {
 fn checked_writes<'r>(run: &Run<'r>) -> Vec<CheckedWrite<'r>> {
     let mut writes = Vec::new();
     for client in &run.history.clients {
-        let Some(lost_ids) = run.history.lost_by(client) else { continue };
+        let Some(lost_ids) = client.lost() else { continue };
         for write in client.acknowledged() {
             let is_lost = lost_ids.binary_search(&write.id).is_ok();
             writes.push(CheckedWrite { client, write, is_lost });

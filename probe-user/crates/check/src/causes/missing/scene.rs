@@ -30,8 +30,6 @@ pub(super) struct Scene<'s> {
     pub(super) view: View,
     /// The state of each pgbouncer that has ever answered, by node.
     pub(super) poolers: BTreeMap<String, PoolerState>,
-    /// All events about the number of etcd's endpoints. An older record has none.
-    recorded_endpoints: Vec<(&'s Event, &'s FailedEndpoints)>,
     /// The number of endpoints of etcd that failed last.
     pub(super) endpoints: usize,
     /// The node that leads, or else the last one that did.
@@ -50,7 +48,6 @@ impl<'s> Scene<'s> {
             at,
             view: View::default(),
             poolers: BTreeMap::new(),
-            recorded_endpoints: run.all().collect(),
             endpoints: 0,
             leader: None,
             has_been_primary: false,
@@ -59,11 +56,8 @@ impl<'s> Scene<'s> {
 
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
-        if let Some(state) = event.after::<EtcdState>() {
-            let recorded =
-                self.recorded_endpoints.iter().rfind(|(earlier, _)| earlier.boot_ns <= event.boot_ns);
-            let failed = state.failed_endpoints(recorded.map(|(_, endpoints)| *endpoints));
-            self.endpoints = failed.unwrap_or(self.endpoints);
+        if let Some(failed) = event.after::<FailedEndpoints>() {
+            self.endpoints = failed.count;
         }
         if let (Some(node), Some(pooler)) = (&event.node, event.after::<PoolerState>())
             && (pooler.waiting.is_some() || self.poolers.contains_key(node))

@@ -26,12 +26,13 @@ pub(super) fn words_in(event: &Event) -> Option<(&str, String)> {
             Some(("postgres", why.clone()))
         }
         Observation::Command(result) if has_failed(&result.after) => Some((READY, result.after.said.clone())),
-        other => {
-            let (.., write) = other.write()?;
+        Observation::Write(write) => {
+            let write = &write.after;
             // A client that gives up by itself has heard nothing.
             let has_waited = write.took_ms >= 900 && write.outcome == WriteOutcome::Unknown;
             if has_waited { None } else { Some(("a client", write.error.clone()?)) }
         }
+        _ => None,
     }
 }
 

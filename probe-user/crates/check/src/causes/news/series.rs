@@ -70,7 +70,7 @@ impl<'r> Series<'r> {
             times: events.map(times).fold(1, u32::saturating_add),
             at_least: match first.kind() {
                 EventKind::ServerLine => self.events.len() >= ALL_UP_TO as usize,
-                EventKind::Log | EventKind::Write | EventKind::ClientWrite => false,
+                EventKind::Log | EventKind::Write => false,
                 _ => true,
             },
             line: first.line,

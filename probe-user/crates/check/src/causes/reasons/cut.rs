@@ -10,7 +10,7 @@ use crate::causes::Run;
 use netsplit_base::clock::BootInstant;
 use netsplit_history::RESOLUTION;
 use netsplit_protocol::{
-    events::{Applied, CutLink, Event, HitSummary, NeededPath, PathUse, Reverted, Revision},
+    events::{Applied, CutLink, Event, HitSummary, NeededPath, PathUse, Reverted, RunMethod},
     traffic::{RuleTraffic, SentProbe},
 };
 use netsplit_spec::{
@@ -161,14 +161,14 @@ fn first_hits(run: &Run<'_>, cut: &str, began: BootInstant) -> Option<Vec<FirstH
         let sent = run.all::<EdgeProbe>().map(|(_, probe)| probe).filter(|probe| probe.cut == cut);
         probes.extend(SentProbe::all(sent, &applied.edges));
     }
-    let is_prompt = run.all::<Revision>().any(|(_, revision)| revision.number >= 2);
+    let is_prompt = RunMethod::of(&run.evidence.events).has_prompt_traffic;
     let names = names_by_address(run);
     let (mut all, mut known) = (Vec::new(), BTreeSet::new());
     for (event, table) in tables {
         let mut table = table.clone();
         table.set_apart(&probes);
         let at = event.boot_ns;
-        // A long table, and each one of an older run, waits for a quarter of the cut's age.
+        // A table that is not prompt waits for a quarter of the cut's age.
         let pause = if is_prompt && table.peers.len() <= RuleTraffic::MOST_PROMPT {
             RESOLUTION / 2
         } else {

@@ -314,7 +314,7 @@ impl<'r> Race<'r> {
             || members.any(|member| member.role == "quorum_standby")
     }
 
-    /// Returns `None` without synchronous mode. An older record has only the members that were listed.
+    /// Returns `None` without synchronous mode. If the key in the DCS was not seen, the list of members decides.
     fn synchronous(&self) -> Option<SynchronousStandbys> {
         if let Some((_, key)) =
             self.run.all::<SynchronousStandbys>().rfind(|(event, _)| event.boot_ns <= self.at)

@@ -213,7 +213,7 @@ fn is_up_with_the_store(run: &Run<'_>, node: &str, at: BootInstant) -> bool {
     run.why_away(node, at).is_none() && run.closed_to_the_store(node, at).is_none()
 }
 
-/// An older record has the tag `nosync` only among those of its lab.
+/// The tags of a lab are known also if the cluster did not answer with its settings.
 fn may_be_synchronous(run: &Run<'_>, node: &String) -> bool {
     let is_nosync = run.all::<Configured>().any(|(_, configured)| configured.nosync.contains(node))
         || run.environment.lab.iter().any(|lab| lab.tags.contains(&format!("{node}.nosync=true")));

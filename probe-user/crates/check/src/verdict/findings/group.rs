@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use netsplit_history::{
-    Accepted, ClientResult, Figure, Figures, Group, History, Metrics, Outage, Transition, View,
+    Accepted, ClientResult, Figure, Figures, Group, History, Outage, Transition, View,
 };
 use netsplit_scenario::{Evidence, Expectation, ExpectationVerdict};
 use netsplit_spec::{clients::BESIDE, system::SystemKind};
@@ -26,7 +26,6 @@ pub(super) struct GroupFindings {
     pub(super) figures: Figures,
     pub(super) clients: Vec<ClientResult>,
     pub(super) grounds: Grounds,
-    pub(super) metrics: Metrics,
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
     pub(super) faults: Vec<MadeFault>,
@@ -66,7 +65,7 @@ impl GroupFindings {
         Self { expectations, history: history.cloned(), transitions: evidence.transitions.clone(), ..found }
     }
 
-    /// Computes the clients, figures, grounds, metrics and stops. The other fields stay empty.
+    /// Computes the clients, figures, grounds and stops. The other fields stay empty.
     fn measure(
         run: &RecordedRun<'_>,
         evidence: &Evidence<'_>,
@@ -79,7 +78,8 @@ impl GroupFindings {
             Some((history, zero)) => ClientResult::all(history, zero, accept),
             None => Vec::new(),
         };
-        let figures = Figures::of(recorded, &clients, accept);
+        let mut figures = Figures::of(recorded, &clients, accept);
+        figures.course = evidence.exact_course();
         let grounds = match history {
             Some(history) => {
                 let outcome = Outcome { evidence, history, figures: &figures, failed, accept };
@@ -91,7 +91,6 @@ impl GroupFindings {
             clients,
             figures,
             grounds,
-            metrics: evidence.exact_metrics(),
             stops: history.map_or_default(History::stops_of_the_cluster),
             expectations: Judgements::new(),
             transitions: Vec::new(),
@@ -126,8 +125,8 @@ impl GroupFindings {
         self.figures.outage_end = None;
         self.figures.outages = None;
         self.figures.total_outage = None;
-        self.metrics.writes_stopped_s = None;
-        self.metrics.write_outage_longest_s = None;
+        self.figures.course.writes_stopped_s = None;
+        self.figures.course.write_outage_longest_s = None;
         for client in &mut self.clients {
             client.outage = None;
         }

@@ -26,7 +26,7 @@ impl NamedGroup {
 pub(super) fn groups(run: &RecordedRun<'_>, mut groups: Vec<NamedGroup>, zero: Zero) -> GroupFindings {
     let histories: Vec<_> =
         groups.iter().filter_map(|group| Some((group.name, group.found.history.as_ref()?))).collect();
-    let (figures, clients) = Figures::of_groups(&histories, zero, &run.accept);
+    let (mut figures, clients) = Figures::of_groups(&histories, zero, &run.accept);
 
     let NamedGroup { name: first_name, found: mut merged } = groups.remove(0);
     merged.name_group(first_name, true);
@@ -35,6 +35,7 @@ pub(super) fn groups(run: &RecordedRun<'_>, mut groups: Vec<NamedGroup>, zero: Z
         merged.add(name, found);
     }
     merged.transitions.sort_by_key(|transition| transition.at);
+    figures.course = mem::take(&mut merged.figures.course);
     merged.figures = figures;
     merged.clients = clients;
     merged.forget_outage_before_the_fault(run);
@@ -97,9 +98,9 @@ impl GroupFindings {
         self.grounds.add(group, other.grounds);
         if has_longer_outage {
             self.figures.outage = other.figures.outage;
-            mem::swap(&mut self.metrics, &mut other.metrics);
+            mem::swap(&mut self.figures.course, &mut other.figures.course);
         }
-        self.metrics.add_group(other.metrics);
+        self.figures.course.add_group(other.figures.course);
         self.transitions.extend(other.transitions);
         self.stops.extend(other.stops);
         self.outages.extend(other.outages);

@@ -19,9 +19,8 @@ use crate::causes::{
 };
 use group::GroupFindings;
 use merge::NamedGroup;
-use netsplit_history::{AllClients, ClientResult, Figures, Group, Metrics, PairResult, Transition, by_group};
+use netsplit_history::{ClientResult, Figures, Group, PairResult, Transition, by_group};
 use netsplit_scenario::{Evidence, Judgement};
-use netsplit_spec::clients::APP;
 
 /// The findings of a whole run.
 pub(super) struct Findings {
@@ -32,7 +31,6 @@ pub(super) struct Findings {
     pub(super) groups: Vec<GroupResult>,
     pub(super) clients: Vec<ClientResult>,
     pub(super) grounds: Grounds,
-    pub(super) metrics: Metrics,
     pub(super) transitions: Vec<Transition>,
     pub(super) account: Account,
     pub(super) faults: Vec<MadeFault>,
@@ -58,7 +56,7 @@ impl Findings {
         found.outages.sort_by(|left, right| left.from_s.total_cmp(&right.from_s));
         found.figures.warnings.extend(warnings::of_run(run));
         found.figures.add_lost_dependents(&run.ordered, &run.accept);
-        add_to_metrics(&mut found.metrics, &found.figures, &found.clients);
+        found.figures.add_clients(&found.clients);
 
         let mut expectations: Vec<_> = found.expectations.into_values().collect();
         expectations.extend(answers(run.scenario, &run.steps));
@@ -68,7 +66,6 @@ impl Findings {
             groups,
             clients: found.clients,
             grounds: found.grounds,
-            metrics: found.metrics,
             transitions: found.transitions,
             account: found.account,
             faults: found.faults,
@@ -134,12 +131,3 @@ fn add_first_outage(found: &mut GroupFindings) {
     found.outages.push(first);
 }
 
-/// Adds the numbers that need the figures of all groups.
-fn add_to_metrics(metrics: &mut Metrics, figures: &Figures, clients: &[ClientResult]) {
-    let of_app = clients.iter().find(|client| client.name == APP);
-    metrics.all_clients = AllClients::of(clients, figures);
-    metrics.under_the_fault = of_app.and_then(|app| app.speed.under);
-    metrics.stranded_s = figures.stranded.as_ref().and_then(|figure| figure.value);
-    metrics.unreplicated_s = figures.unreplicated.as_ref().and_then(|figure| figure.value);
-    metrics.read_outage_s = figures.read_outage.as_ref().and_then(|figure| figure.value);
-}

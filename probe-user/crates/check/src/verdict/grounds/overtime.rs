@@ -76,13 +76,13 @@ impl Overtime {
     }
 
     fn has_tipped_a_limit(&self, Outcome { evidence, figures, failed, .. }: &Outcome<'_>) -> bool {
-        let metrics = &evidence.metrics;
+        let course = &evidence.course;
         let expected = failed.iter().filter_map(|one| {
             let (value, limit) = match &one.check {
-                Check::WritesStop { at_most, .. } => (metrics.write_outage_longest_s, at_most.as_ref()),
-                Check::WritesBack(window) => (metrics.writes_back_s, Some(&window.within)),
+                Check::WritesStop { at_most, .. } => (course.write_outage_longest_s, at_most.as_ref()),
+                Check::WritesBack(window) => (course.writes_back_s, Some(&window.within)),
                 Check::TwoWritablePrimaries { at_most, .. } => {
-                    (metrics.two_writable_primaries_s, at_most.as_ref())
+                    (course.two_writable_primaries_s, at_most.as_ref())
                 }
                 _ => return None,
             };

@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{Ground, Grounds, Outcome, coverage};
-use crate::verdict::defaults::Defaults;
 use netsplit_base::clock::{BootInstant, in_seconds};
 use netsplit_history::{
     Accepted, Health, History, OutageEnd, View, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health,
@@ -11,6 +10,7 @@ use netsplit_history::{
 };
 use netsplit_protocol::events::{Checkpoint, Environment, Watched};
 use netsplit_spec::clients::{Does, client_in_words};
+use netsplit_protocol::events::RunMethod;
 
 /// The reads and the WAL of this last time show the state at the end.
 const LAST_SECONDS: Duration = Duration::from_secs(5);
@@ -43,7 +43,7 @@ enum End {
 impl End {
     fn ground(self, outcome: &Outcome<'_>) -> Ground {
         let events = &outcome.evidence.events;
-        let are_strict = Defaults::of(events).are_strict;
+        let are_strict = RunMethod::of(events).has_strict_defaults;
         match self {
             Self::Healthy { unchecked, has_doubt } => {
                 let said = [vec![state("ended", &[]).said], unchecked].concat().join("; ");

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::{Ground, Timetable, catch_up};
-use crate::verdict::defaults::Defaults;
 use netsplit_base::clock::{BootInstant, in_seconds};
 use netsplit_history::{
     Accepted, Health, RESOLUTION, Unseen, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
@@ -13,6 +12,7 @@ use netsplit_protocol::events::{
 };
 use netsplit_scenario::{Evidence, Scenario};
 use netsplit_spec::{accept::TimeLimit, clients::APP};
+use netsplit_protocol::events::RunMethod;
 
 #[derive(Default)]
 pub(super) struct Recovered {
@@ -271,7 +271,7 @@ impl<'r> Recovery<'r> {
         if is_paused {
             words.push_str("; but Patroni is still in maintenance mode, and would not fail over");
         }
-        let are_strict = Defaults::of(&self.evidence.events).are_strict;
+        let are_strict = RunMethod::of(&self.evidence.events).has_strict_defaults;
         if are_strict && is_paused {
             Recovered::new(Accepted::No, words)
         } else if are_strict && has_doubt {

@@ -127,7 +127,7 @@ fn a_cluster_that_does_not_recover_is_not_acceptable() {
     let result = judged(old_primary_is_stuck(130.0), 130.0, "", "");
     let reason = "the cluster was not healthy 110.0 s after the faults were removed: pg1: it does not stream";
     assert_eq!((result.verdict, result.reason.as_deref()), (RunVerdict::NotAcceptable, Some(reason)));
-    assert_eq!((result.accepted, result.metrics.member_back_after_revert_s), (Accepted::No, None));
+    assert_eq!((result.accepted, result.metrics.course.member_back_after_revert_s), (Accepted::No, None));
 
     let any = judged(old_primary_is_stuck(25.0), 25.0, "", "recovery = 'any'");
     assert_eq!((any.verdict, any.grounds.recovery.holds), (RunVerdict::Pass, Accepted::Unknown));
@@ -140,7 +140,7 @@ fn a_node_is_back_and_the_cluster_healthy_when_the_node_streams() {
     let result = judged(story.clone(), 40.0, "", "");
     assert_eq!(result.verdict, RunVerdict::Pass);
     assert_eq!(
-        (result.grounds.healthy_after_s, result.metrics.member_back_after_revert_s),
+        (result.grounds.healthy_after_s, result.metrics.course.member_back_after_revert_s),
         (Some(12.0), Some(12.0))
     );
     let late = judged(story, 40.0, "", "recovery = '10s'");

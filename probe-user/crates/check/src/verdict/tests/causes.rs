@@ -11,6 +11,7 @@ use netsplit_protocol::events::{
 use netsplit_scenario::Scenario;
 use netsplit_spec::cluster::{Store, Timings};
 use netsplit_stories::Story;
+use netsplit_spec::clients::{APP, Session};
 
 pub(super) const DEMOTING: &str = "demoting self because DCS is not accessible and I was a leader";
 pub(super) const RENEWS: &str = "no action. I am (pg1), the leader with the lock";
@@ -52,7 +53,7 @@ pub(super) fn stopped() -> Story {
 fn failing(mut story: Story, from: u8, to: u8, words: &str) -> Story {
     for half in 2 * from..2 * to {
         let (outcome, error) = (WriteOutcome::Failed, Some(words.to_owned()));
-        let write = ClientWrite { id: 1000 + u64::from(half), outcome, took_ms: 5, pooled: false, error };
+        let write = ClientWrite { error, ..ClientWrite::new(APP, Session::Kept, 1000 + u64::from(half), outcome, 5) };
         story = story.tell(f64::from(half) / 2.0 + 0.005, "", Source::Client, write);
     }
     story

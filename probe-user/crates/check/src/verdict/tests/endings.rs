@@ -70,7 +70,7 @@ fn an_outage_before_the_first_hit_counts() {
     let result = judged(story, "kill = 'postgres', node = 'pg1'", "run = ['true']");
     assert!(result.steps[0].from_s < -20.0);
     assert_eq!(
-        [result.figures.outage.value, result.metrics.write_outage_longest_s]
+        [result.figures.outage.value, result.metrics.course.write_outage_longest_s]
             .map(|seconds| seconds.map(f64::round)),
         [Some(6.0); 2]
     );

@@ -112,7 +112,7 @@ fn a_change_that_was_seen_after_a_gap_has_no_exact_time() {
     let story = story.leader(15.1, Some("pg2"));
     let within = |seconds: u32| format!("that = 'new-leader'; within = '{seconds}s'");
     verdicts(&story, &[(&within(4), Fail), (&within(10), Error), (&within(20), Pass)]);
-    assert_eq!(judged(story, "").metrics.new_leader_s, None);
+    assert_eq!(judged(story, "").metrics.course.new_leader_s, None);
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn an_observer_without_an_answer_stops_no_server() {
         cut().writing(0.5, 60.0).tell(5.0, "pg1", Source::Postgres, unseen).inside(6.5, "pg1", true, 1);
     verdicts(&story, &[("that = 'inside'; node = 'pg1'; writable = true; throughout = true", Pass)]);
     let result = judged(story, "");
-    assert_eq!((result.figures.split_brain.value, result.metrics.detection_s), (Some(0.0), None));
+    assert_eq!((result.figures.split_brain.value, result.metrics.course.detection_s), (Some(0.0), None));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use netsplit_spec::{
     cluster::{Host, HostRuns, Server, Target},
 };
 use netsplit_stories::{Story, boot};
+use netsplit_spec::clients::{APP};
 
 fn said(story: &Story) -> String {
     result(story).phases.into_iter().map(|phase| phase.because).collect::<Vec<_>>().join(" ")
@@ -62,7 +63,7 @@ fn a_failed_look_up_is_known_by_its_event_and_in_an_older_record_by_its_words() 
         let mut story = stopped();
         for second in 1..30_u16 {
             let (id, error) = (1000 + u64::from(second), Some(error.to_owned()));
-            let write = ClientWrite { id, outcome: WriteOutcome::Failed, took_ms: 900, pooled: false, error };
+            let write = ClientWrite { error, ..ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Failed, 900) };
             story = story.tell(f64::from(second), "", Source::Client, write);
         }
         story.writing(30.0, 40.0)

@@ -130,7 +130,7 @@ fn a_run_has_the_worst_outage_of_its_groups_and_all_their_losses() {
     let lost = |name: &str| result.clients.iter().find(|it| it.name == name).and_then(|it| it.lost_writes);
     assert_eq!([lost("beside-pg1"), lost("beside-pg1:b")], [Some(1), Some(2)]);
     assert_eq!(
-        (result.metrics.writes_back_s, result.metrics.writes_acknowledged),
+        (result.metrics.course.writes_back_s, result.metrics.course.writes_acknowledged),
         (Some(8.0), Some(2 * 58 - 16))
     );
 }
@@ -180,7 +180,7 @@ fn the_application_moves_when_another_peer_answers_it_and_not_when_its_peer_step
     let result = judged(moves(story, 18.0, "pg1", "pg3"));
     let moves = result.transitions.iter().filter(|it| it.what.ends_a_leadership());
     let moves: Vec<_> = moves.map(|it| (it.at_s, it.is_among_peers(), it.to.as_deref())).collect();
-    assert_eq!((moves, result.metrics.new_leader_s), (vec![(8.0, true, Some("pg3"))], Some(8.0)));
+    assert_eq!((moves, result.metrics.course.new_leader_s), (vec![(8.0, true, Some("pg3"))], Some(8.0)));
 }
 
 #[test]

@@ -15,6 +15,7 @@ use netsplit_spec::{
     policy::Roles,
 };
 use netsplit_stories::{NODES, Story, boot};
+use netsplit_spec::clients::{APP};
 
 pub(super) const COMMANDS: &str = "[system]\nkind = 'commands'\nfailover = '10s'\nrole = 'r'\nwrite = 'w'\nread = 'r'\nports = { data = 7 }\n\
     [system.server.keeper]\n";
@@ -84,7 +85,7 @@ fn old_leader_goes_on() -> Story {
     }
     for (id, at) in [(1, 9.0), (2, 11.0), (3, 15.0), (4, 25.0)] {
         let write =
-            ClientWrite { id, outcome: WriteOutcome::Acknowledged, took_ms: 5, pooled: false, error: None };
+            ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Acknowledged, 5);
         story = story.tell(
             at,
             "pg1",

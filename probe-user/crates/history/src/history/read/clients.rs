@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::{ClientHistory, Coverage, Read, Write, digest::follows_left_out, operations::began};
 use netsplit_protocol::events::{Event, Observation, Watched};
-use netsplit_spec::clients::{APP, ClientPlan};
+use netsplit_spec::clients::ClientPlan;
 
 /// Returns each client that has a plan or has written, with its operations and its gaps.
 pub(super) fn read_clients(ordered: &[&Event], coverage: &Coverage) -> Vec<ClientHistory> {
@@ -44,12 +44,11 @@ fn take(clients: &mut Vec<ClientHistory>, event: &Event) {
             let seen = Read { begin, end, rows: rows.clone(), node: event.node.clone(), line: event.line };
             entry(clients, &read.after.client).reads.push(seen);
         }
-        Observation::RowsFound(found) => entry(clients, APP).found_lost = Some(found.after.lost.clone()),
-        other if let Some((name, session, write)) = other.write() => {
+        Observation::Write(recorded) if let Some((name, write)) = Write::read(event) => {
             let client = entry(clients, name);
-            client.writes.push(Write::of(event, write, session));
-            client.is_pooled |= write.pooled;
-            client.errors.extend(write.error.clone().map(|error| ((event.boot_ns, write.id), error)));
+            client.is_pooled |= recorded.after.pooled;
+            client.errors.extend(recorded.after.error.clone().map(|error| ((write.end, write.id), error)));
+            client.writes.push(write);
         }
         _ => {}
     }

@@ -3,10 +3,12 @@
 mod clients;
 mod down_hosts;
 mod roles;
+mod rows;
 mod unseen_members;
 
 pub(crate) use clients::read_client;
 pub use down_hosts::went_down_with_its_node;
+pub use rows::rows_found_events;
 pub use unseen_members::unseen;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,9 +61,9 @@ impl History {
             let long = gaps.find(|gap| gap.is_long() && gap.end() > zero.at);
             client.unseen = long.map(|gap| gap.why.clone());
         }
-        for event in ordered {
-            history.take_rows(event);
-        }
+        let stores = rows::Stores::read(ordered);
+        stores.compare(&mut history.clients);
+        (history.kept, history.twice) = (stores.kept(), stores.twice());
         history.was_read_too_early = history.roles.by_clients && history.is_read_too_early(ordered);
         history.any_site.extend(history.sites_as_one());
         history.replication = Replication::of(&history, ordered, &coverage, zero);
@@ -91,19 +93,6 @@ impl History {
                 .any(|gap| gap.cause == GapCause::NoAnswer && moment.since(gap.end()) < self.layout.failover)
     }
 
-    /// Takes the rows that a store had after the run.
-    fn take_rows(&mut self, event: &Event) {
-        match &event.observation {
-            Observation::RowsFound(found) => self.rows_found = Some((event.boot_ns, found.after.clone())),
-            Observation::RowsTwice(twice) => {
-                self.twice.insert(twice.after.database.clone(), twice.after.rows.clone());
-            }
-            Observation::RowsKept(kept) => {
-                self.kept.insert(kept.after.database.clone(), kept.after.rows.clone());
-            }
-            _ => {}
-        }
-    }
 }
 
 fn undone(ordered: &[&Event]) -> Vec<BootInstant> {

@@ -12,11 +12,13 @@ use netsplit_protocol::events::{Event, EventKind, Inside, Watched, Writable};
 impl RoleHistory {
     pub(super) fn read(ordered: &[&Event], coverage: &Coverage, zero: Zero) -> Self {
         let view = View::after(ordered.iter().copied());
+        let two_writable = two_primaries(ordered);
         Self {
             members: members(ordered).len(),
             by_clients: view.kind.profile().is_probed_by_writes,
             unseen: unseen(ordered, coverage, zero),
-            two_writable: two_primaries(ordered).unwrap_or_default(),
+            was_writability_watched: two_writable.is_some(),
+            two_writable: two_writable.unwrap_or_default(),
             last_seen_writable: last_seen_writable(ordered, &view).cloned(),
             writable_in_a_copy: writable_in_a_copy(ordered).map(str::to_owned),
             two_holders: two_holders(ordered),

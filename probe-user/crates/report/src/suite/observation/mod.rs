@@ -6,7 +6,7 @@ mod words;
 use super::{findings::state_in_short, run::Run};
 use crate::{summary::longest_phase, system::kind_of, verdict::has_results_in_a_suite};
 use netsplit_check::verdict::{RunResult, StepDoes, StepRecord};
-use netsplit_history::{Accepted, Figures, Metrics, Transition, TransitionKind as Kind, WRITE_PAUSE};
+use netsplit_history::{Accepted, Figures, Course, Transition, TransitionKind as Kind, WRITE_PAUSE};
 use netsplit_protocol::events::{Acted, StepEffect};
 use netsplit_scenario::{Check, ExpectationVerdict, Scenario};
 use netsplit_spec::system::SystemKind;
@@ -94,7 +94,7 @@ pub(super) fn observation(run: &Run<'_>) -> Option<String> {
     }
     let mut facts = match run.result {
         Some(result) => Timeline::of(result, run.scenario.as_ref())?.facts(),
-        None => facts_of_metrics(run.record.metrics.as_ref()?),
+        None => facts_of_course(&figures.course),
     };
     if facts.iter().all(|fact| matches!(fact.what, What::Stayed | What::NoFailoverSeen))
         && kept_writing(figures)
@@ -125,8 +125,8 @@ fn kept_writing(figures: &Figures) -> bool {
 }
 
 /// Returns what a suite's own result knows. It has no names of nodes.
-fn facts_of_metrics(metrics: &Metrics) -> Vec<Fact<'static>> {
-    let (what, at_s) = match (metrics.new_leader_s, metrics.leader_lost_s) {
+fn facts_of_course(course: &Course) -> Vec<Fact<'static>> {
+    let (what, at_s) = match (course.new_leader_s, course.leader_lost_s) {
         (Some(at_s), _) => (What::TookOver, at_s),
         (None, Some(at_s)) => (What::LostTheLead, at_s),
         (None, None) => return vec![Fact::timeless(What::NoFailoverSeen, None)],

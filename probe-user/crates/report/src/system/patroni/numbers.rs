@@ -2,20 +2,20 @@
 
 use crate::number_row::{Behind, Met, Row, met, summed};
 use netsplit_check::verdict::RunResult;
-use netsplit_history::Metrics;
+use netsplit_history::Course;
 use netsplit_protocol::events::EventKind;
 
 pub(crate) fn row(result: &RunResult) -> Row {
     (
         "REST API requests that failed",
-        summed(result, met(failures(&result.metrics).1)),
+        summed(result, met(failures(&result.figures.course).1)),
         Behind::Events(EventKind::Rest),
     )
 }
 
 /// Returns how long requests met each failure.
-pub(crate) fn failures(metrics: &Metrics) -> Met {
-    let of = &metrics.clients;
+pub(crate) fn failures(course: &Course) -> Met {
+    let of = &course.clients;
     ("rest", [of.rest_timeouts_s, of.rest_refusals_s, of.rest_resets_s])
 }
 

@@ -30,7 +30,7 @@ impl Reported for Postgres {
     }
 
     fn numbers(&self, result: &RunResult) -> (Vec<Row>, Option<Row>) {
-        (numbers::rows(result), Some(numbers::timeline(&result.metrics)))
+        (numbers::rows(result), Some(numbers::timeline(&result.figures.course)))
     }
 
     fn programs(&self) -> &'static [&'static str] {

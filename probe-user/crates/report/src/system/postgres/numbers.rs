@@ -2,36 +2,37 @@
 
 use crate::number_row::{Behind, Met, NOTHING, Row, count, met, seconds, summed};
 use netsplit_check::verdict::RunResult;
-use netsplit_history::{Metrics, TransitionKind};
+use netsplit_history::{Course, TransitionKind};
 use netsplit_protocol::events::EventKind;
+use netsplit_history::FigureKind;
 
 pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
-    let (metrics, sessions) = (&result.metrics, Behind::Events(EventKind::OpenSession));
+    let (course, sessions) = (&result.figures.course, Behind::Events(EventKind::OpenSession));
     vec![
         (
             "a standby's stream broke",
-            seconds(metrics.streaming_lost_s),
-            Behind::Moment(metrics.streaming_lost_s),
+            seconds(course.streaming_lost_s),
+            Behind::Moment(course.streaming_lost_s),
         ),
-        ("writes reached no standby", seconds(metrics.unreplicated_s), Behind::Events(EventKind::Lsn)),
-        ("an open session hung", seconds(metrics.clients.session_hung_s), sessions),
-        ("open sessions ended", summed(result, count(metrics.clients.sessions_ended)), sessions),
+        ("writes reached no standby", seconds(result.figures.value(FigureKind::Unreplicated)), Behind::Events(EventKind::Lsn)),
+        ("an open session hung", seconds(course.clients.session_hung_s), sessions),
+        ("open sessions ended", summed(result, count(course.clients.sessions_ended)), sessions),
         (
             "new connections that failed",
-            summed(result, met(failures(metrics).1)),
+            summed(result, met(failures(course).1)),
             Behind::Events(EventKind::Port),
         ),
     ]
 }
 
-pub(crate) fn timeline(metrics: &Metrics) -> Row {
-    let both = metrics.timeline_before.zip(metrics.timeline_after);
+pub(crate) fn timeline(course: &Course) -> Row {
+    let both = course.timelines.0.zip(course.timelines.1);
     let value = both.map_or(NOTHING.to_owned(), |(before, after)| format!("{before} → {after}"));
     ("WAL timeline", value, Behind::Changes(&[TransitionKind::TimelineGrew]))
 }
 
 /// Returns how long new connections met each failure.
-pub(crate) fn failures(metrics: &Metrics) -> Met {
-    let of = &metrics.clients;
+pub(crate) fn failures(course: &Course) -> Met {
+    let of = &course.clients;
     ("postgres", [of.postgres_timeouts_s, of.postgres_refusals_s, of.postgres_resets_s])
 }

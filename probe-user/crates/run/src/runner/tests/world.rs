@@ -31,6 +31,7 @@ use netsplit_spec::{
     policy::{Action, NodePlan, PlannedRule},
     proof::{EdgeProbe, PlannedEdge, ProbeMet},
 };
+use netsplit_spec::clients::{APP, Session};
 
 /// A simulated cluster that loses its leader as soon as a cut is hit.
 #[expect(clippy::struct_excessive_bools, reason = "each test sets one of them")]
@@ -239,13 +240,7 @@ impl MadeUpAgent<'_> {
         }
         let moments = (1..).map(|second| (second + 1, self.began + Duration::from_secs(second)));
         for (id, at) in moments.take_while(|(_, at)| *at < BootInstant::now()) {
-            let write = ClientWrite {
-                id,
-                outcome: WriteOutcome::Acknowledged,
-                took_ms: 1,
-                pooled: false,
-                error: None,
-            };
+            let write = ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Acknowledged, 1);
             self.events.send(Event::now(Some("pg1"), Source::Client, None, write).seen_at(at));
         }
     }
@@ -256,7 +251,7 @@ impl MadeUpAgent<'_> {
         thread::spawn(move || {
             for id in (1000..).take_while(|_| !lock(&in_force).is_empty()) {
                 let write =
-                    ClientWrite { id, outcome: WriteOutcome::Failed, took_ms: 1, pooled: false, error: None };
+                    ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Failed, 1);
                 events.send(Event::now(None, Source::Client, None, write));
                 thread::sleep(Duration::from_millis(50));
             }
@@ -280,7 +275,7 @@ impl MadeUpAgent<'_> {
         }
         if self.has_client {
             let outcome = WriteOutcome::Acknowledged;
-            self.tell(Some("pg1"), ClientWrite { id: 1, outcome, took_ms: 1, pooled: false, error: None });
+            self.tell(Some("pg1"), ClientWrite::new(APP, Session::Kept, 1, outcome, 1));
         }
     }
 

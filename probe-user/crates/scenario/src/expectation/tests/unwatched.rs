@@ -65,8 +65,8 @@ fn a_change_of_the_store_that_was_seen_late_has_no_time() {
             (r#"that = "leader-unchanged"; for = "30s""#, Error, &format!("unknown: {lost}")),
         ],
     );
-    let metrics = Evidence::new(&story.events, FAST).metrics;
-    assert_eq!((metrics.leader_lost_s, metrics.new_leader_s), (None, None));
+    let course = Evidence::new(&story.events, FAST).course;
+    assert_eq!((course.leader_lost_s, course.new_leader_s), (None, None));
 }
 
 #[test]

@@ -232,7 +232,7 @@ impl CommandClient {
         if counts {
             self.operations.wrote(
                 node.as_deref(),
-                ClientWrite { id: row, outcome, took_ms: milliseconds(begin), pooled: false, error },
+                ClientWrite { error, ..self.operations.write(row, outcome, begin) },
             );
         }
         if !is_acknowledged && !is_looked_up {

@@ -1,4 +1,4 @@
-//! Checks after the run which acknowledged rows still exist, and removes the clients' tables.
+//! Reads the rows back after the run, and removes the clients' tables.
 //!
 //! Right after a failover, the old primary may still serve clients. It has every row that it acknowledged itself, so its answer
 //! proves nothing. Only an answer of the node that leads, both before and after, is accepted; until then the query is repeated.
@@ -80,9 +80,8 @@ impl ReadBack {
         self.leader.use_database(database);
     }
 
-    /// Asks for the rows until the leader answers or `limit` has passed. `of_app` are the rows that the client `app` has had acknowledged, if
-    /// this is its table.
-    pub(super) async fn compare(&self, of_app: Option<&BTreeSet<u64>>, limit: Duration) {
+    /// Asks for the rows until the leader answers or `limit` has passed. The table of `app` is also read on the other nodes.
+    pub(super) async fn report_rows(&self, is_of_app: bool, limit: Duration) {
         if self.reporter.is_handed_over() {
             return;
         }
@@ -114,16 +113,12 @@ impl ReadBack {
         let all = rows.iter().map(|(client, id)| (client.as_str(), *id));
         self.reporter.send(Some(&node), Source::Client, RowsTwice::among(&self.database, all));
         let kept: Rows = rows.iter().map(|(client, id)| (client.as_str(), [*id, *id])).collect();
-        if let Some(acknowledged) = of_app {
-            let ids: Vec<u64> = rows.iter().filter(|(client, _)| client == APP).map(|(_, id)| *id).collect();
-            self.reporter.send(Some(&node), Source::Client, RowsFound::of(acknowledged, &ids));
-        }
         self.reporter.send(
             Some(&node),
             Source::Client,
             RowsKept { database: self.database.clone(), rows: kept },
         );
-        if (of_app.is_some() || self.resumed.as_deref() == Some(APP)) && limit > READ_TIMEOUT {
+        if (is_of_app || self.resumed.as_deref() == Some(APP)) && limit > READ_TIMEOUT {
             let others = self.leader.nodes.keys().filter(|other| **other != node);
             join_all(others.map(|other| self.report_rows_of(other))).await;
         }
@@ -289,26 +284,5 @@ impl Leader {
             }
         }
         Err(refusals.join("; "))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rows_are_compared_with_the_acknowledgements() {
-        for (acknowledged, ids, lost, duplicated, unacknowledged) in [
-            (vec![], vec![], vec![], vec![], vec![]),
-            (vec![1, 2, 3], vec![3, 1, 2], vec![], vec![], vec![]),
-            (vec![1, 2, 3], vec![1], vec![2, 3], vec![], vec![]),
-            (vec![1, 3], vec![1, 2, 3], vec![], vec![], vec![2]),
-            (vec![1, 2], vec![2, 1, 2, 4, 4], vec![], vec![2, 4], vec![4]),
-        ] {
-            let acknowledged: BTreeSet<_> = acknowledged.into_iter().collect();
-            let found = ids.len() as u64;
-            let expected = RowsFound { found, lost, duplicated, unacknowledged };
-            assert_eq!(RowsFound::of(&acknowledged, &ids), expected, "{acknowledged:?} {ids:?}");
-        }
     }
 }

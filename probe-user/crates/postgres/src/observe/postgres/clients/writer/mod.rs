@@ -65,8 +65,6 @@ pub(super) struct Writer {
     pub(super) late: Late,
     /// Whether it writes only while its node is writable. Otherwise, a server that is not writable is a failed write.
     pub(super) waits_for_its_node: bool,
-    /// The acknowledged rows, if it remembers them.
-    pub(super) acknowledged: Option<BTreeSet<u64>>,
     /// Where the last write lies in the WAL, if it was acknowledged.
     last_write: Option<LastWrite>,
     /// Whether the last write failed at the look-up of the host. `None` before the first.
@@ -88,7 +86,6 @@ impl Writer {
             patience: Patience::default(),
             late: Late::Close,
             waits_for_its_node: false,
-            acknowledged: None,
             last_write: None,
             lacks_address: None,
         }
@@ -261,9 +258,6 @@ impl Writer {
     fn record(&mut self, id: u64, attempt: &Attempt, began: BootInstant) -> Option<String> {
         let (outcome, address, error) =
             (attempt.outcome(self.late), attempt.address(), attempt.error(self.late));
-        if let Some(all) = self.acknowledged.as_mut().filter(|_| outcome == WriteOutcome::Acknowledged) {
-            all.insert(id);
-        }
         if outcome != WriteOutcome::Acknowledged
             && let Some(last) = self.last_write.take()
         {
@@ -276,9 +270,8 @@ impl Writer {
             Some(node) => address.map(|_| node.to_owned()),
             None => address.and_then(|address| self.own.node_at(address)),
         };
-        let took_ms = milliseconds(began);
-        let write =
-            ClientWrite { id, outcome, took_ms, pooled: is_local && self.way.node().is_none(), error };
+        let pooled = is_local && self.way.node().is_none();
+        let write = ClientWrite { pooled, error, ..self.operations.write(id, outcome, began) };
         self.operations.wrote(node.as_deref(), write);
         node
     }

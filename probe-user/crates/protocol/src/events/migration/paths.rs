@@ -1,6 +1,7 @@
 //! The paths of a record that has only the links of its cuts. It has no ports, so these are the defaults.
 
-use netsplit_protocol::events::{CutLink, NeededPath, PathUse};
+use super::words::has_tcp_port;
+use crate::events::{CutLink, NeededPath, PathUse};
 use netsplit_spec::{
     cluster::{Host, HostRuns},
     system::SystemKind,
@@ -30,7 +31,7 @@ pub(super) fn of_links(links: &[CutLink], hosts: &[Host], kind: SystemKind) -> V
         }
         for (used_for, port) in uses {
             let closing = links.iter().filter(|link| link.action.stops() && !link.partly).find(|link| {
-                link.from == from.name && link.to == to.name && link.has_tcp_port(port)
+                link.from == from.name && link.to == to.name && has_tcp_port(link, port)
                     || link.from == to.name && link.to == from.name && link.traffic.is_none()
             });
             let closed_by = closing.map(|link| link.action);

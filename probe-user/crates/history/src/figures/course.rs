@@ -1,4 +1,4 @@
-//! The numbers of a run. Those about writes are a view of its history.
+//! The course of a run: when things happened, and what became of the writes of `app`.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -6,21 +6,20 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClientResult, ClientsMet, Figures, History, PrimaryMark, Speed, Stops, Transition, TransitionKind,
+    ClientsMet, History, PrimaryMark, RoleHistory, Stops, Transition, TransitionKind,
     TwoPrimaries, View, Zero, ZeroFrom,
     clients::clients_met,
     members::{member_back, member_lost, touched},
-    two_primaries,
+    before,
     zero::milliseconds,
 };
-use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::{Event, InsideState, WriteOutcome};
 use netsplit_spec::clients::APP;
 
-/// The measurements of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not
-/// see it. Numbers about writes are those of the client `app`, except in `all_clients`.
+/// The course of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not see
+/// it. Numbers about writes are those of the client `app`.
 #[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct Metrics {
+pub struct Course {
     /// The event that the times count from. It is the first packet hit, if a cut hit a packet.
     pub zero: Option<ZeroFrom>,
     /// When the cluster first [reacted](TransitionKind::is_reaction), in seconds. netsplit's own cut and probes do not count as a reaction.
@@ -73,26 +72,9 @@ pub struct Metrics {
     /// Each time in which Kubernetes took two or more pods for the primary.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub two_pods: Vec<TwoPods>,
-    /// What all clients met together. Missing if the run had only the client `app`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub all_clients: Option<AllClients>,
-    /// The longest time in which the clients in one location could not write while others could, in seconds. Missing if that is unknown, or if the run had
-    /// only one location.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stranded_s: Option<f64>,
-    /// The longest time for which an acknowledged write had reached no standby, in seconds. Missing if that is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unreplicated_s: Option<f64>,
-    /// The longest time in which a client got no answer to its reads, in seconds. Missing if that is unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub read_outage_s: Option<f64>,
-    /// The latency and the rate of the client `app` under the fault. Missing if they are unknown.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub under_the_fault: Option<Speed>,
-    /// The WAL timeline of the primary at the start of the fault.
-    pub timeline_before: Option<u32>,
-    /// The highest WAL timeline of a primary at the end of the run.
-    pub timeline_after: Option<u32>,
+    /// The WAL timeline of the primary at the start of the fault, and the highest one of a primary at the end of the run.
+    #[serde(skip)]
+    pub timelines: (Option<u32>, Option<u32>),
 }
 
 /// A time in which two or more nodes would have accepted writes.
@@ -134,36 +116,7 @@ pub struct TwoPods {
     pub held: TwoWritable,
 }
 
-/// What all clients of a run met together. `null` means that netsplit could not see it.
-#[derive(Clone, Debug, Default, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct AllClients {
-    /// The longest outage of the clients that count, in seconds (RTO).
-    pub outage_s: Option<f64>,
-    /// The lost acknowledged writes of the clients that count (RPO).
-    pub lost_writes: Option<f64>,
-    /// The longest outage of any client, in seconds.
-    pub outage_anywhere_s: Option<f64>,
-    /// The lost acknowledged writes of all clients.
-    pub lost_writes_anywhere: Option<u64>,
-    /// The age of the stalest read, in seconds.
-    pub stalest_read_s: Option<f64>,
-}
-
-impl AllClients {
-    /// Returns `None` for a run with a single client.
-    pub fn of(clients: &[ClientResult], figures: &Figures) -> Option<Self> {
-        let writers = clients.iter().filter(|client| client.acknowledged.is_some());
-        (clients.len() > 1).then(|| Self {
-            outage_s: figures.outage_of_the_cluster().value,
-            lost_writes: figures.lost_writes.value,
-            outage_anywhere_s: clients.iter().filter_map(|client| client.outage).reduce(f64::max),
-            lost_writes_anywhere: writers.map(|client| client.lost_writes).sum(),
-            stalest_read_s: figures.stale_reads.as_ref().and_then(|figure| figure.value),
-        })
-    }
-}
-
-impl Metrics {
+impl Course {
     /// Takes the numbers of a run from its history and its transitions. `ordered` must be in order.
     pub fn measure(ordered: &[&Event], history: &History, transitions: &[Transition], zero: Zero) -> Self {
         let first = |wanted: &dyn Fn(&Transition) -> bool| {
@@ -174,50 +127,59 @@ impl Metrics {
         };
         let old_leader = View::after(before(ordered, zero.at)).holder().map(str::to_owned);
         let touched = touched(ordered);
-        let mut metrics = Self {
+        let mut course = Self {
             zero: Some(zero.from),
             detection_s: first(&|transition| transition.what.is_reaction()),
             leader_lost_s: first(&|transition| transition.what.ends_a_leadership()),
             new_leader_s: first(&|transition| transition.elects_another_than(old_leader.as_deref())),
             streaming_lost_s: first(&|transition| stream_lost(transition, &touched)),
-            timeline_before: timeline(before(ordered, zero.at)),
-            timeline_after: timeline(ordered.iter().copied()),
+            timelines: (timeline(before(ordered, zero.at)), timeline(ordered.iter().copied())),
             ..Self::default()
         };
-        metrics.take_writes(history, zero);
-        metrics.take_primaries(ordered, zero);
+        course.take_writes(history, zero);
+        course.take_primaries(&history.roles, zero);
         let holders = history.roles.two_holders.iter().flatten();
-        metrics.two_holders = holders
+        course.two_holders = holders
             .map(|(address, it)| TwoHolders { address: *address, held: TwoWritable::new(it.clone(), zero) })
             .collect();
         let roles = &history.roles;
         for (mark, marked) in
             [(PrimaryMark::Label, &roles.two_labelled), (PrimaryMark::Service, &roles.two_endpoints)]
         {
-            metrics.two_pods.extend(marked.windows().map(|window| {
+            course.two_pods.extend(marked.windows().map(|window| {
                 let open = marked.open.as_ref() == Some(window);
                 TwoPods { mark, held: TwoWritable { open, ..TwoWritable::new(window.clone(), zero) } }
             }));
         }
-        metrics.clients = clients_met(ordered, zero, &touched);
-        metrics.member_lost_s = member_lost(ordered, zero).map(|lost| zero.seconds(lost));
+        course.clients = clients_met(ordered, zero, &touched);
+        course.member_lost_s = member_lost(ordered, zero).map(|lost| zero.seconds(lost));
         if let Some((revert, back)) = member_back(ordered) {
-            metrics.member_back_s = Some(zero.seconds(back));
-            metrics.member_back_after_revert_s = Some(milliseconds(back.seconds_after(revert)));
+            course.member_back_s = Some(zero.seconds(back));
+            course.member_back_after_revert_s = Some(milliseconds(back.seconds_after(revert)));
         }
-        metrics
+        course
     }
 
-    /// Returns the longest outage of the clients that count, in seconds. Times below 2 seconds do not count.
-    pub fn longest_outage_s(&self) -> Option<f64> {
-        let Some(all) = &self.all_clients else { return self.write_outage_longest_s };
-        all.outage_s.filter(|seconds| *seconds >= crate::WRITE_PAUSE.as_secs_f64())
-    }
 
-    /// Returns the lost writes of the clients that count.
-    #[expect(clippy::cast_precision_loss, reason = "counts of a run's writes are small")]
-    pub fn lost_writes(&self) -> Option<f64> {
-        self.all_clients.as_ref().map_or(self.writes_lost.map(|lost| lost as f64), |all| all.lost_writes)
+
+    /// Adds the counts and the split brain of another group. The other times stay those of this one.
+    pub fn add_group(&mut self, other: Self) {
+        for (own, more) in [
+            (&mut self.writes_acknowledged, other.writes_acknowledged),
+            (&mut self.writes_failed, other.writes_failed),
+            (&mut self.writes_unknown, other.writes_unknown),
+            (&mut self.writes_lost, other.writes_lost),
+            (&mut self.writes_duplicated, other.writes_duplicated),
+            (&mut self.writes_unacknowledged, other.writes_unacknowledged),
+        ] {
+            *own = own.zip(more).map(|(own, more)| own + more);
+        }
+        if other.two_writable_primaries_s > self.two_writable_primaries_s {
+            self.two_writable_primaries_s = other.two_writable_primaries_s;
+        }
+        if let Some(windows) = other.two_writable_primaries.filter(|windows| !windows.is_empty()) {
+            self.two_writable_primaries.get_or_insert_default().extend(windows);
+        }
     }
 
     fn take_writes(&mut self, history: &History, zero: Zero) {
@@ -233,18 +195,19 @@ impl Metrics {
             self.writes_acknowledged = count(WriteOutcome::Acknowledged);
             self.writes_failed = count(WriteOutcome::Failed);
             self.writes_unknown = count(WriteOutcome::Unknown);
-            self.writes_lost = history.lost_by(app).map(|lost| lost.len() as u64);
-        }
-        if let Some((_, rows)) = &history.rows_found {
-            self.writes_lost = Some(rows.lost.len() as u64);
-            self.writes_duplicated = Some(rows.duplicated.len() as u64);
-            self.writes_unacknowledged = Some(rows.unacknowledged.len() as u64);
+            if let Some((_, rows)) = &app.rows {
+                self.writes_lost = Some(rows.lost.len() as u64);
+                self.writes_duplicated = Some(rows.duplicated.len() as u64);
+                self.writes_unacknowledged = Some(rows.unacknowledged.len() as u64);
+            }
         }
     }
 
-    fn take_primaries(&mut self, ordered: &[&Event], zero: Zero) {
-        let Some(windows) = two_primaries(ordered) else { return };
-        let windows = windows.into_iter().map(|window| TwoWritable::new(window, zero));
+    fn take_primaries(&mut self, roles: &RoleHistory, zero: Zero) {
+        if !roles.was_writability_watched {
+            return;
+        }
+        let windows = roles.two_writable.iter().map(|window| TwoWritable::new(window.clone(), zero));
         let windows = self.two_writable_primaries.insert(windows.collect());
         let lengths = windows.iter().map(|window| window.to_s - window.from_s);
         self.two_writable_primaries_s = (!windows.is_empty()).then(|| milliseconds(lengths.sum()));
@@ -269,6 +232,3 @@ fn timeline<'event>(events: impl Iterator<Item = &'event Event>) -> Option<u32> 
     primaries.map(|inside| inside.timeline).max()
 }
 
-pub fn before<'event>(ordered: &[&'event Event], at: BootInstant) -> impl Iterator<Item = &'event Event> {
-    ordered.iter().copied().take_while(move |event| event.boot_ns < at)
-}

@@ -26,7 +26,7 @@ use netsplit_run::runner::{Connect, Logs};
 use netsplit_spec::{
     application::Application,
     clients::DeclaredClient,
-    cluster::{Inventory, Misplaced, Node, Sites, Target},
+    cluster::{Inventory, Misplaced, Node, Target},
     policy::{Found, Lookup},
 };
 pub(crate) use roles::roles_of;
@@ -43,7 +43,6 @@ pub(crate) const NEW_POD: Duration = Duration::from_secs(10);
 /// Connects to the hosts of a cluster.
 #[derive(Default)]
 pub(crate) struct HostConnector {
-    pub(crate) sites: Sites,
     pub(crate) applications: Vec<Application>,
     pub(crate) logs: Logs,
 }
@@ -59,10 +58,6 @@ impl Connect for HostConnector {
         }
         let (agent, others) = reachable_of(&hosts, cluster, &events);
         others.into_iter().next().map_or(Ok(agent), |(_, refused)| Err(refused))
-    }
-
-    fn sites(&self) -> Sites {
-        self.sites.clone()
     }
 
     fn applications(&self) -> Vec<Application> {
@@ -123,8 +118,10 @@ pub(crate) fn reachable_within(
 /// Returns the other hosts that a run or a live view needs.
 pub(crate) fn hosts_of(cluster: &Inventory) -> BTreeSet<Target> {
     let machines = cluster.machines().into_iter().map(|machine| &machine.transport);
-    let clients = cluster.clients.iter().filter(|_| cluster.why_no_client().is_none());
-    let clients: Vec<Target> = clients.filter_map(DeclaredClient::target).collect();
+    let mut clients: Vec<Target> = Vec::new();
+    if cluster.why_no_client().is_none() {
+        clients.extend(cluster.declared_clients().iter().filter_map(DeclaredClient::target));
+    }
     other_hosts(machines.chain([cluster.observed_from(), cluster.written_from()]).chain(&clients))
 }
 

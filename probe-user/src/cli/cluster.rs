@@ -9,7 +9,7 @@ use crate::{
 };
 use netsplit_fleet::kubernetes;
 use netsplit_lab::{LabError, LabName, Layout};
-use netsplit_spec::cluster::{Inventory, InventoryFile, Target};
+use netsplit_spec::cluster::{Inventory, Target};
 
 /// The cluster. `--name` means a lab, here as in `netsplit lab`.
 #[derive(Debug, clap::Args)]
@@ -42,8 +42,8 @@ pub(super) struct HostArgs {
 
 impl HostArgs {
     /// Returns the inventory of `--cluster`.
-    pub(super) fn file(&self) -> miette::Result<Option<InventoryFile>> {
-        Ok(self.cluster.as_deref().map(InventoryFile::load).transpose()?)
+    pub(super) fn inventory(&self) -> miette::Result<Option<Inventory>> {
+        Ok(self.cluster.as_deref().map(Inventory::load).transpose()?)
     }
 
     /// Returns the cluster's places, or else those of `--on`.

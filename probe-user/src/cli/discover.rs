@@ -15,7 +15,7 @@ use super::{
 };
 use crate::discover::{self, Context, DescribedSystem, Merged, Named, OldInventory, Query, RealHosts};
 use netsplit_base::{private::Owner, shell};
-use netsplit_spec::{cluster::InventoryFile, document::text_of_file, system::SystemFile};
+use netsplit_spec::{cluster::Inventory, document::text_of_file, system::SystemFile};
 
 /// Find a cluster from any of its nodes, and write its inventory.
 ///
@@ -73,7 +73,7 @@ pub(super) struct Args {
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let old = replaced(args)?;
     let context = Context { hosts: &RealHosts, notify: &say };
-    let found = discover::find(&query(args)?, old.as_ref().map(|old| old.file.clone()), &context)?;
+    let found = discover::find(&query(args)?, old.as_ref().map(|old| old.inventory.clone()), &context)?;
     let merged = found.merged(old.as_ref())?;
     if args.out == Path::new("-") {
         print(&merged.text)?;
@@ -126,9 +126,9 @@ fn replaced(args: &Args) -> miette::Result<Option<OldInventory>> {
             args.out.display()
         )
     };
-    let file = InventoryFile::load(&args.out).wrap_err_with(unread)?;
+    let inventory = Inventory::load(&args.out).wrap_err_with(unread)?;
     let text = text_of_file(&args.out).into_diagnostic().wrap_err_with(unread)?;
-    Ok(Some(OldInventory { text, file }))
+    Ok(Some(OldInventory { text, inventory }))
 }
 
 fn has_text(path: &Path) -> bool {

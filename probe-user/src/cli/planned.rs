@@ -16,7 +16,7 @@ use netsplit_protocol::{
 };
 use netsplit_report::table::columns;
 use netsplit_spec::{
-    cluster::{Inventory, InventoryFile, Sites, Target},
+    cluster::{Inventory, Target},
     document::{self, Problem},
     policy::{
         AddressSurvey, NodePlan, Plan, PlannedRule, Policy, Roles, RuleOptions, Targets, reject_part,
@@ -58,24 +58,22 @@ impl PolicyArgs {
     }
 
     /// Returns the cluster, if the policy needs one or the command names one.
-    pub(super) fn inventory(&self, policy: &Policy) -> miette::Result<(Option<Inventory>, Sites)> {
-        let Some(file) = self.file(policy)? else { return Ok((None, Sites::new())) };
-        Ok((Some(located(&file.inventory)?), file.sites))
+    pub(super) fn inventory(&self, policy: &Policy) -> miette::Result<Option<Inventory>> {
+        self.written_inventory(policy)?.as_ref().map(located).transpose()
     }
 
-    fn file(&self, policy: &Policy) -> miette::Result<Option<InventoryFile>> {
+    fn written_inventory(&self, policy: &Policy) -> miette::Result<Option<Inventory>> {
         if !policy.needs_cluster() && !self.cluster.is_named() {
             return Ok(None);
         }
         if policy.may_name_only_hosts() && !self.cluster.is_named() {
-            let lab = self.cluster.inventory().ok().and_then(|file| InventoryFile::load(&file).ok());
-            let lab = lab.filter(|lab| {
-                policy.names().any(|name| lab.inventory.with_lab_machines().machine(name).is_some())
-            });
+            let lab = self.cluster.inventory().ok().and_then(|file| Inventory::load(&file).ok());
+            let lab =
+                lab.filter(|lab| policy.names().any(|name| lab.with_lab_machines().machine(name).is_some()));
             return Ok(lab);
         }
         match self.cluster.inventory() {
-            Ok(file) => Ok(Some(InventoryFile::load(&file)?)),
+            Ok(file) => Ok(Some(Inventory::load(&file)?)),
             // The error of the policy itself is better: it points at the rule that needs a cluster.
             Err(LabError::NoneUp) => Ok(None),
             Err(error) => Err(report(error)),
@@ -87,7 +85,6 @@ impl PolicyArgs {
         &self,
         policy: &Policy,
         cluster: Option<&Inventory>,
-        sites: &Sites,
         mut asker: Asker,
     ) -> miette::Result<(Plan, Roles)> {
         if let Some(why) = cluster.filter(|_| policy.needs_roles()).and_then(Inventory::why_no_roles) {
@@ -96,11 +93,10 @@ impl PolicyArgs {
                 "the policy names a role, such as `@leader`, but roles are unknown: {why}"
             );
         }
-        let roles = match cluster {
+        let mut roles = match cluster {
             Some(inventory) if policy.needs_roles() => roles_of(inventory).map_err(refused)?,
             _ => Roles::default(),
         };
-        let mut roles = roles.with_sites(sites.clone());
         let plan =
             resolve_asking(policy, &self.targets(cluster), &mut roles, |on, lookup| asker.ask(on, lookup));
         roles.unknown_ways().iter().for_each(|doubt| say(&doubt.what));

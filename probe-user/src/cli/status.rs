@@ -30,7 +30,7 @@ use netsplit_protocol::{
 };
 use netsplit_report::{TrafficTable, prometheus::Dialect, status::exposition, table::ruled};
 use netsplit_spec::{
-    cluster::{InventoryFile, Target},
+    cluster::{Inventory, Target},
     document::counted,
     proof::EdgeVerdict,
 };
@@ -139,7 +139,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         say(message);
     }
     let (mut cuts, mut left_behind, mut traffic) = (Vec::new(), Vec::new(), CutTraffic::default());
-    let cluster = args.cluster.file()?;
+    let cluster = args.cluster.inventory()?;
     let is_incomplete = answers.iter().any(|(_, seen)| seen.is_incomplete);
     let mut has_unlisted = !others.is_empty() || is_incomplete;
     mark_hidden_across(&mut answers, cluster.as_ref());
@@ -196,14 +196,14 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
 }
 
 /// Marks the rules that cuts on their senders hide. The senders can be other hosts.
-fn mark_hidden_across(answers: &mut [(Target, HostCuts)], cluster: Option<&InventoryFile>) {
+fn mark_hidden_across(answers: &mut [(Target, HostCuts)], cluster: Option<&Inventory>) {
     let mut places = Vec::new();
     for (_, seen) in answers.iter() {
         places.extend(seen.places.iter().cloned());
     }
     for place in &mut places {
         let target = &place.cuts[0].target;
-        place.is_of_cluster = cluster.is_some_and(|file| is_machine_of(&file.inventory, target));
+        place.is_of_cluster = cluster.is_some_and(|cluster| is_machine_of(cluster, target));
     }
     mark_hidden(&mut places);
     for (place, marked) in answers.iter_mut().flat_map(|(_, seen)| &mut seen.places).zip(places) {
@@ -232,9 +232,8 @@ fn who_was_hit(traffic: &[RuleTraffic], width: u16) -> String {
 }
 
 /// Returns a function that says whether a cut of this host is on a machine of the cluster, or on one of its clients.
-fn is_of_cluster(file: &InventoryFile, host: &Target) -> impl Fn(&CutStatus) -> bool {
-    let cluster = &file.inventory;
-    let mut places: Vec<_> = cluster.hosts(&file.sites).into_iter().map(|it| it.target).collect();
+fn is_of_cluster(cluster: &Inventory, host: &Target) -> impl Fn(&CutStatus) -> bool {
+    let mut places: Vec<_> = cluster.hosts().into_iter().map(|it| it.target).collect();
     places.push(cluster.observed_from().clone());
     places.retain(Target::is_here);
     move |cut| {

@@ -3,25 +3,26 @@
 use miette::IntoDiagnostic;
 
 use super::{
-    Named, Notify, client::path_through, haproxy::has_client_of_haproxy, places::is_same_machine, pods,
+    Named, Notify, client::path_through, haproxy::has_client_of_haproxy, pair, places::is_same_machine, pods,
     search::DiscoveredCluster,
 };
 use crate::words::listed;
 use netsplit_base::shell;
-use netsplit_spec::cluster::{Inventory, Node, Protected, SiteTables, Sites, Target};
+use netsplit_spec::cluster::{Inventory, Node, Protected, Sites, Target};
 
 impl DiscoveredCluster {
-    /// Returns the tables of the old sites, if the cluster still has their machines.
-    pub(super) fn kept_sites(&self, sites: &Sites) -> miette::Result<String> {
-        if let Some(mistake) = self.cluster.iter().flat_map(|cluster| cluster.mistakes_of_sites(sites)).next()
-        {
+    /// Takes the sites of the old inventory. Fails if the cluster lacks one of their machines.
+    pub(super) fn keep_sites(&mut self, old: Sites) -> miette::Result<()> {
+        let Some(cluster) = &mut self.cluster else { return Ok(()) };
+        cluster.sites = if cluster.is_pair() { pair::with_keys_of_old(&cluster.sites, &old) } else { old };
+        if let Some(mistake) = cluster.mistakes_of_sites().first() {
             miette::bail!(
                 help = "correct the sites in the old inventory, or delete it",
                 "`--force` cannot keep the sites: {}",
                 mistake.why
             );
         }
-        SiteTables::text(sites).into_diagnostic()
+        Ok(())
     }
 
     /// Takes the keys of the old inventory that the rest of the search needs, or that replace what it finds.

@@ -8,10 +8,7 @@ use super::{
     comments::{OwnComments, mark, raw, with_missing_comments},
     inventory::{is_plain, is_same_cluster},
 };
-use netsplit_spec::{
-    cluster::{Inventory, InventoryFile},
-    document::time_span,
-};
+use netsplit_spec::{cluster::Inventory, document::time_span};
 
 /// The keys that netsplit leaves out if it has seen that they do not apply, with the names of their tables.
 const SEEN_ABSENT: [(&str, &str); 9] = [
@@ -33,7 +30,7 @@ const SUBJECTS: [(&str, &str); 4] =
 /// The inventory that `--force` replaces.
 pub(crate) struct OldInventory {
     pub text: String,
-    pub file: InventoryFile,
+    pub inventory: Inventory,
 }
 
 /// The text of the new inventory, and what has become of the old one.
@@ -53,9 +50,7 @@ impl Discovery {
     pub(crate) fn merged(&self, old: Option<&OldInventory>) -> miette::Result<Merged> {
         let Some(cluster) = &self.cluster else { return Ok(Merged::default()) };
         let mut merged = match old {
-            Some(old) if is_same_cluster(&old.file.inventory, cluster) => {
-                merge(old, &self.inventory, cluster)?
-            }
+            Some(old) if is_same_cluster(&old.inventory, cluster) => merge(old, &self.inventory, cluster)?,
             _ => Merged { text: self.inventory.clone(), is_unrelated: old.is_some(), ..Merged::default() },
         };
         merged.text += &mark(&self.inventory, cluster);
@@ -66,12 +61,12 @@ impl Discovery {
 fn merge(old: &OldInventory, new_text: &str, cluster: &Inventory) -> miette::Result<Merged> {
     let mut before: DocumentMut =
         old.text.parse().map_err(|_| miette::miette!("the old inventory is no TOML"))?;
-    OwnComments::find(&old.text, &old.file.inventory, new_text).remove_from(&mut before);
+    OwnComments::find(&old.text, &old.inventory, new_text).remove_from(&mut before);
     let mut after: DocumentMut = new_text.parse().into_diagnostic()?;
     let mut merger = Merger { has_looked: !is_plain(cluster), ..Merger::default() };
     merger.table("", "", &before, &mut after);
     let text = with_missing_comments(after.to_string(), &before.to_string());
-    InventoryFile::parse(&text, "the new inventory").wrap_err(
+    Inventory::parse(&text, "the new inventory").wrap_err(
         "`--force` cannot keep all keys of the old inventory: delete this key there, or write another file with `--out`",
     )?;
     Ok(Merged { text, kept: merger.kept, changed: merger.changed, is_unrelated: false })
@@ -284,7 +279,7 @@ address = "10.0.0.9"
             Discovery { inventory, cluster: Some(cluster), summary: String::new(), unknown: Vec::new() };
         let old = old.map(|text| OldInventory {
             text: text.to_owned(),
-            file: InventoryFile::parse(text, "old.toml").unwrap(),
+            inventory: Inventory::parse(text, "old.toml").unwrap(),
         });
         found.merged(old.as_ref()).unwrap()
     }

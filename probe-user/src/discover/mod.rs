@@ -24,7 +24,7 @@ pub(crate) use context::{Context, RealHosts};
 pub(crate) use haproxy::known_as;
 pub(crate) use merge::{Merged, OldInventory};
 use netsplit_spec::{
-    cluster::{Inventory, InventoryFile, Sites, Target},
+    cluster::{Inventory, Target},
     system::System,
 };
 pub(crate) use pods::Named;
@@ -72,13 +72,10 @@ pub(crate) struct Discovery {
 /// Finds the cluster. The search takes the operator's choices from the `old` inventory, if that is about the same cluster.
 pub(crate) fn find(
     query: &Query,
-    old: Option<InventoryFile>,
+    old: Option<Inventory>,
     context: &Context<'_>,
 ) -> miette::Result<Discovery> {
-    let (old, sites) = old.map_or((None, Sites::new()), |mut file| {
-        file.inventory.remove_clients_of(&file.sites);
-        (Some(file.inventory), file.sites)
-    });
+    let old_sites = old.as_ref().map_or_default(|old| old.sites.clone());
     let mut found = match &query.system {
         Some(system) => described::find(query, system, old, context)?,
         None if query.is_plain => described::find_plain(query, old, context)?,
@@ -86,13 +83,14 @@ pub(crate) fn find(
     };
     found.describe_shared_hosts(context.notify);
     found.describe_store(context.notify);
-    let sites = if found.sites.is_empty() { sites } else { found.pair_with_keys_of(&sites) };
-    let inventory = found.written(&query.targets)? + &found.kept_sites(&sites)?;
+    let summary = found.in_words();
+    found.keep_sites(old_sites)?;
+    let inventory = found.written(&query.targets)?;
     found.unknown.extend(found.unasked.drain(..).map(|node| node.unknown));
     // netsplit may have asked a host twice.
     let mut distinct = BTreeSet::new();
     found.unknown.retain(|unknown| distinct.insert(unknown.clone()));
-    Ok(Discovery { inventory, summary: found.in_words(), cluster: found.cluster, unknown: found.unknown })
+    Ok(Discovery { inventory, summary, cluster: found.cluster, unknown: found.unknown })
 }
 
 fn find_postgres(

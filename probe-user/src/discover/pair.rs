@@ -9,7 +9,7 @@ use netsplit_protocol::{
     paths::{MachineFacts, PatroniFacts},
 };
 use netsplit_spec::{
-    cluster::{Inventory, InventoryFile, Node, PatroniSetup, Site, Sites, StandbySection, Timings},
+    cluster::{Inventory, Node, PatroniSetup, Site, Sites, StandbySection, Timings},
     system::{System, Word},
 };
 
@@ -77,22 +77,22 @@ impl DiscoveredCluster {
         let facts = agent.call::<Box<MachineFacts>>(request, TO_THE_END).map_err(|why| in_a_line(&why))?;
         facts.patroni.ok_or("its node has no Patroni")?
     }
+}
 
-    /// Returns the two sites, with the names and the keys that the operator has given to the old ones.
-    pub(super) fn pair_with_keys_of(&self, old: &Sites) -> Sites {
-        let mut sites = Sites::new();
-        for (name, site) in &self.sites {
-            let is_it = |known: &Site| site.machines.iter().any(|machine| known.has(machine));
-            let Some((name, known)) = old.iter().find(|(_, known)| is_it(known)) else {
-                sites.insert(*name, site.clone());
-                continue;
-            };
-            let Site { from, connect, tls, standby_cluster, .. } = known.clone();
-            let standby_cluster = standby_cluster.or_else(|| site.standby_cluster.clone());
-            sites.insert(*name, Site { from, connect, tls, standby_cluster, ..site.clone() });
-        }
-        if sites.len() == self.sites.len() { sites } else { self.sites.clone() }
+/// Returns the two sites, with the names and the keys that the operator has given to the old ones.
+pub(super) fn with_keys_of_old(found: &Sites, old: &Sites) -> Sites {
+    let mut sites = Sites::new();
+    for (name, site) in found {
+        let is_it = |known: &Site| site.machines.iter().any(|machine| known.has(machine));
+        let Some((name, known)) = old.iter().find(|(_, known)| is_it(known)) else {
+            sites.insert(*name, site.clone());
+            continue;
+        };
+        let Site { from, connect, tls, standby_cluster, .. } = known.clone();
+        let standby_cluster = standby_cluster.or_else(|| site.standby_cluster.clone());
+        sites.insert(*name, Site { from, connect, tls, standby_cluster, ..site.clone() });
     }
+    if sites.len() == found.len() { sites } else { found.clone() }
 }
 
 /// Returns both clusters as one system. The primary cluster is the site `a`.
@@ -142,6 +142,7 @@ pub(super) fn join(
         }
     }
     let mut system = System::postgres(Duration::ZERO);
+    let mut sites = Sites::new();
     let mut taken: Vec<String> = all_nodes.iter().map(|node| node.name.clone()).collect();
     for ((name, mut found), section) in ["a", "b"].into_iter().zip([primary, standby]).zip(sections) {
         found.describe_haproxy(&query.haproxy, context.notify)?;
@@ -149,15 +150,15 @@ pub(super) fn join(
         let (Some(cluster), Ok(name)) = (found.cluster, name.parse::<Word>()) else { continue };
         system.failover.0 = system.failover.0.max(cluster.failover());
         system.name.get_or_insert_with(|| cluster.scope.clone());
-        pair.sites.insert(name, site_of(name, cluster, section, &mut taken));
+        sites.insert(name, site_of(name, cluster, section, &mut taken));
         pair.notes.extend(found.notes.into_iter().filter(|(about, _)| !about.starts_with('[')));
         pair.unknown.extend(found.unknown);
         pair.unasked.extend(found.unasked);
         pair.way_in
             .extend(found.way_in.into_iter().filter(|way| !pair.way_in.contains(way)).collect::<Vec<_>>());
     }
-    let whole = Inventory { system: Some(system), ..Inventory::new("", Timings::none(), all_nodes) };
-    pair.cluster = Some(InventoryFile::new(whole, pair.sites.clone()).inventory);
+    pair.cluster =
+        Some(Inventory { system: Some(system), sites, ..Inventory::new("", Timings::none(), all_nodes) });
     pair.notes.push(("[system]".to_owned(), ABOUT.to_owned()));
     pair.describe_haproxy(&query.haproxy, context.notify)?;
     if let Some(old) = old {

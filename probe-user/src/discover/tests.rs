@@ -128,8 +128,8 @@ fn a_cluster_and_its_standby_cluster_are_one_inventory_with_any_scopes() {
         let hosts = &FakeHosts(vec![answer("shop", 1), answer("shop", 2), answer("shop", 3), standby]);
         let context = Context { hosts, notify: &|_| () };
         let found = find(&naming(&[4, 1]), None, &context).unwrap();
-        let mut file = InventoryFile::parse(&found.inventory, "found.toml").unwrap();
-        let sites = file.sites.iter().map(|(name, site)| {
+        let mut pair = Inventory::parse(&found.inventory, "found.toml").unwrap();
+        let sites = pair.sites.iter().map(|(name, site)| {
             let slot = site.standby_cluster.clone().unwrap().primary_slot_name.unwrap();
             format!("{name} {} {} {slot}", site.scope, site.machines.join("+"))
         });
@@ -138,8 +138,8 @@ fn a_cluster_and_its_standby_cluster_are_one_inventory_with_any_scopes() {
             ["a shop db1+db2+db3 dr".to_owned(), format!("b {scope} db4 dr")]
         );
 
-        file.sites.values_mut().for_each(|site| site.connect = Some("host=192.0.2.9".to_owned()));
-        let again = find(&naming(&[1, 4]), Some(file.clone()), &context).unwrap();
-        assert_eq!(InventoryFile::parse(&again.inventory, "found.toml").unwrap().sites, file.sites);
+        pair.sites.values_mut().for_each(|site| site.connect = Some("host=192.0.2.9".to_owned()));
+        let again = find(&naming(&[1, 4]), Some(pair.clone()), &context).unwrap();
+        assert_eq!(Inventory::parse(&again.inventory, "found.toml").unwrap().sites, pair.sites);
     }
 }

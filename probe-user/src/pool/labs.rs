@@ -23,7 +23,7 @@ use netsplit_run::{
 use netsplit_scenario::LabNeeds;
 use netsplit_spec::{
     application::Application,
-    cluster::{Healed, Inventory, InventoryFile, Sites},
+    cluster::{Healed, Inventory},
     system::Period,
 };
 
@@ -35,8 +35,6 @@ pub(crate) struct Labs<'s> {
     main: Option<Main>,
     /// The operator's inventory of the main cluster, if that cluster existed already. It may say more than a lab's own inventory.
     pub(crate) given: Option<Inventory>,
-    /// The sites in that inventory.
-    given_sites: Sites,
     /// Extra labs, by the needs that they meet.
     beside: Vec<(LabNeeds, Lab)>,
     /// The labs that have had a run since they were made.
@@ -66,15 +64,11 @@ struct Main {
 
 impl<'s> Labs<'s> {
     /// Uses an existing cluster. It counts as a lab only if netsplit made it and it is up.
-    pub(crate) fn on(
-        InventoryFile { inventory, sites }: InventoryFile,
-        cutting: Cutting,
-        stop: &'s (dyn Fn() -> bool + Sync),
-    ) -> Self {
+    pub(crate) fn on(inventory: Inventory, cutting: Cutting, stop: &'s (dyn Fn() -> bool + Sync)) -> Self {
         let lab = standing_lab(&inventory);
         let main = lab.map(|lab| Main { options: lab.options(), lab: Some(lab), ours: false });
         let mut labs = Self::new(main, cutting, stop);
-        (labs.given, labs.given_sites) = (Some(inventory), sites);
+        labs.given = Some(inventory);
         labs
     }
 
@@ -87,7 +81,6 @@ impl<'s> Labs<'s> {
         Self {
             main,
             given: None,
-            given_sites: Sites::new(),
             beside: Vec::new(),
             used: Vec::new(),
             stop,
@@ -105,14 +98,6 @@ impl<'s> Labs<'s> {
     pub(crate) fn main(&self) -> Option<&Inventory> {
         let Some(main) = &self.main else { return self.given.as_ref() };
         main.lab.as_ref().map(|lab| self.given.as_ref().unwrap_or_else(|| lab.inventory()))
-    }
-
-    /// Returns the sites of the cluster with these needs.
-    pub(crate) fn sites(&self, cluster: &LabNeeds) -> Sites {
-        if self.given.is_some() && *cluster == LabNeeds::default() {
-            return self.given_sites.clone();
-        }
-        self.lab(cluster).map_or_default(|lab| lab.options().sites())
     }
 
     /// Returns the kind of the main cluster, also before it is made.
@@ -168,7 +153,7 @@ impl<'s> Labs<'s> {
     }
 
     fn on_main<T>(&self, look: impl FnOnce(&Cluster<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
-        let connect = &HostConnector { sites: self.sites(&LabNeeds::default()), ..HostConnector::default() };
+        let connect = &HostConnector::default();
         let inventory = self.main().ok_or("there is no cluster")?;
         look(&Cluster { inventory, connect, cutting: &self.cutting })
     }
@@ -276,7 +261,7 @@ impl ClusterPool for Labs<'_> {
         let choice = job.backend.unwrap_or(self.cutting.choice);
         let cutting = Cutting { choice, ..self.cutting.clone() };
         let applications = self.applications.iter().chain(self.varied.get(job.id)).cloned().collect();
-        let connect = &HostConnector { sites: self.sites(cluster), applications, logs: self.logs() };
+        let connect = &HostConnector { applications, logs: self.logs() };
         let cluster = Cluster { inventory: &inventory, connect, cutting: &cutting };
         let _turn = self.room.as_ref().map(|room| room.enter(self.stop));
         runner::run(job.prepared, &cluster, directory, write_reports, self.stop, progress)

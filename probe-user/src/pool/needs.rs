@@ -80,7 +80,8 @@ pub(crate) fn set_etcd(options: &mut Options, members: u8) {
         options.etcd = if members == 3 { EtcdMembers::Three } else { EtcdMembers::One };
     }
     // The pooled layout has a member on each node.
-    if members == 3 && options.inventory().etcd.endpoints.len() > 3 && options.sites().is_empty() {
+    let planned = options.inventory();
+    if members == 3 && planned.etcd.endpoints.len() > 3 && planned.sites.is_empty() {
         options.settings.dynamic.extend(format!("{}=pg1+pg2+pg3", lab_setting::ETCD).parse());
     }
 }

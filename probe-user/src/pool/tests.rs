@@ -7,7 +7,7 @@ use netsplit_lab::Options;
 use netsplit_protocol::agent::TO_THE_END;
 use netsplit_run::{crew::ClusterPool, runner::Cutting};
 use netsplit_scenario::LabNeeds;
-use netsplit_spec::cluster::{Inventory, InventoryFile, Sites};
+use netsplit_spec::cluster::Inventory;
 
 fn options() -> Options {
     Options { name: "never-up".parse().unwrap(), ..Options::default() }
@@ -23,8 +23,7 @@ fn the_operators_cluster_is_neither_replaced_nor_repaired_nor_removed() {
     let plain = Inventory::new("shop", options().timings, of_lab.nodes.clone());
     // A table `[lab]` does not make a cluster a lab.
     for inventory in [plain, of_lab] {
-        let file = InventoryFile { inventory: inventory.clone(), sites: Sites::new() };
-        let mut pool = Labs::on(file, Cutting::default(), TO_THE_END);
+        let mut pool = Labs::on(inventory.clone(), Cutting::default(), TO_THE_END);
         assert!(!pool.is_lab() && !pool.is_ours());
         let main = LabNeeds::default();
         pool.make(&main).unwrap();

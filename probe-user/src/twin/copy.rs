@@ -118,12 +118,12 @@ fn machines(Seen { cluster, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String>
 }
 
 /// Returns the machines of each site, by their names in the lab.
-fn sites(Seen { cluster, sites, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
+fn sites(Seen { cluster, .. }: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     let nodes = cluster.nodes.iter().map(|node| node.address).zip(NODE_NAMES);
     let stores = etcd_members(cluster).filter(|member| node_of(cluster, *member).is_none());
     let names: BTreeMap<_, _> = nodes.chain(stores.map(|member| member.ip()).zip(STORE_NAMES)).collect();
     let mut set = Vec::new();
-    for (name, site) in sites {
+    for (name, site) in &cluster.sites {
         let machines: Vec<_> =
             site.machines.iter().filter_map(|it| names.get(&cluster.machine(it)?.address)).collect();
         if machines.is_empty() {
@@ -220,7 +220,7 @@ mod tests {
     fn a_twin_has_the_live_settings_under_the_labs_names_and_no_address() {
         let node = |name, last| Node::new(name, Target::Local, [192, 0, 2, last].into());
         let connect = "host=192.0.2.100 port=6432 password=secret connect_timeout=3".to_owned();
-        let cluster = Inventory {
+        let mut cluster = Inventory {
             etcd: EtcdEndpoints::at([1, 2, 9].map(|last| format!("https://192.0.2.{last}:2379")).into()),
             client: Some(Client { connect, from: None }),
             ..Inventory::new("shop", Timings::DEFAULT, vec![node("east", 1), node("west", 2)])
@@ -234,6 +234,7 @@ mod tests {
             machines: vec![cluster.nodes[1].name.clone()],
             ..Default::default()
         };
+        cluster.sites.insert("east".parse().unwrap(), east);
         let member = |name: &str, timeouts| store::Member { name: name.to_owned(), timeouts };
         let twin = twin(Seen {
             members: vec![
@@ -242,7 +243,6 @@ mod tests {
                 member("witness", Some(EtcdTimeouts { election_ms: 5000, heartbeat_ms: 1000 })),
             ],
             cluster,
-            sites: BTreeMap::from([("east".parse().unwrap(), east)]),
             surveys: vec![Some(survey), None],
             proxy: None,
             pgbouncer_port: Some(6432),
@@ -272,7 +272,6 @@ mod tests {
         let twin = twin(Seen {
             members: Vec::new(),
             cluster,
-            sites: BTreeMap::new(),
             surveys: vec![Some(survey), None, None],
             proxy: None,
             pgbouncer_port: None,

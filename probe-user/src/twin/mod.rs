@@ -24,8 +24,8 @@ use netsplit_protocol::agent::{Agent, Discovered, PatroniChoice, Refused, Reques
 use netsplit_setup::find::postgres_bin_of;
 use netsplit_spec::{
     cluster::{
-        HaproxyChecks, HaproxyConfig, Inventory, InventoryFile, Node, Server, Sites, Target,
-        endpoint_address, lab_setting::NODE_NAMES,
+        HaproxyChecks, HaproxyConfig, Inventory, Node, Server, Target, endpoint_address,
+        lab_setting::NODE_NAMES,
     },
     endpoint::HttpEndpoint,
 };
@@ -45,14 +45,12 @@ pub(crate) struct Twin {
 pub(crate) struct Original {
     file: PathBuf,
     pub cluster: Inventory,
-    sites: Sites,
 }
 
 /// What the real cluster has answered.
 struct Seen {
     /// The inventory, with Patroni's setup and etcd's members as they are now.
     cluster: Inventory,
-    sites: Sites,
     /// The answer of each node. Its round trips are to [`servers`].
     surveys: Vec<Option<Survey>>,
     members: Vec<store::Member>,
@@ -75,7 +73,7 @@ struct Proxy {
 impl Original {
     /// Reads an inventory. Fails if its cluster cannot have a twin.
     pub(crate) fn load(file: &Path) -> miette::Result<Self> {
-        let InventoryFile { inventory: written, sites } = InventoryFile::load(file)?;
+        let written = Inventory::load(file)?;
         miette::ensure!(
             !written.is_pair(),
             help = "use the inventory of the primary cluster alone; `--set cluster.standby_site=true` makes the lab of a pair",
@@ -96,7 +94,7 @@ impl Original {
             written.nodes.len()
         );
         let cluster = located(&written)?.with_lab_machines().into_owned();
-        Ok(Self { file: file.to_owned(), cluster, sites })
+        Ok(Self { file: file.to_owned(), cluster })
     }
 }
 
@@ -106,7 +104,7 @@ pub(crate) fn read(
     agent: &dyn Agent,
     unreached: &[(Target, Refused)],
 ) -> miette::Result<Twin> {
-    let Original { file, mut cluster, sites } = original;
+    let Original { file, mut cluster } = original;
     let found = at_once(&cluster.nodes, |node| discover(agent, &node.transport, &PatroniChoice::of(node)));
     let found: Vec<Discovered> = found.into_iter().flatten().collect();
     let mut unread = adopt_live_setup(&mut cluster, &found);
@@ -130,7 +128,6 @@ pub(crate) fn read(
     Ok(copy::twin(Seen {
         proxy: proxy(agent, &cluster, &found),
         cluster,
-        sites,
         surveys,
         members,
         pgbouncer_port: found.iter().find_map(|node| Some(node.pgbouncer.as_ref()?.port)),

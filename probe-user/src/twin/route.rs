@@ -37,7 +37,7 @@ impl Connect {
 }
 
 impl Route {
-    fn of(Seen { cluster, sites, .. }: &Seen, connect: &Connect) -> Self {
+    fn of(Seen { cluster, .. }: &Seen, connect: &Connect) -> Self {
         // HAProxy can have the same port as PostgreSQL.
         let tries_nodes = connect.get("target_session_attrs").is_some()
             && connect.count_of_hosts() > 1
@@ -49,7 +49,7 @@ impl Route {
             _ => false,
         };
         // A lab's virtual address does not move between sites.
-        let can_move = cluster.virtual_address.is_some() && sites.is_empty();
+        let can_move = cluster.virtual_address.is_some() && cluster.sites.is_empty();
         match by_haproxy {
             true if can_move && nodes_with_haproxy(cluster) > 1 => Self::AddressAmongProxies,
             true => Self::Haproxy,
@@ -73,7 +73,7 @@ fn nodes_with_haproxy(cluster: &Inventory) -> usize {
 }
 
 pub(super) fn settings(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
-    let Seen { cluster, sites, proxy, pgbouncer_port, .. } = seen;
+    let Seen { cluster, proxy, pgbouncer_port, .. } = seen;
     let connect =
         Connect(cluster.client.as_ref().and_then(|client| libpq::Settings::parse(&client.connect).ok()));
     let route = Route::of(seen, &connect);
@@ -99,8 +99,7 @@ pub(super) fn settings(seen: &Seen, lacks: &mut Vec<String>) -> Vec<String> {
     if let Some(seconds) = connect.get("connect_timeout") {
         set.push(format!("{CONNECT_TIMEOUT}={seconds}"));
     }
-    let clients_of_sites = sites.values().filter(|site| site.has_client()).count();
-    if cluster.clients.len() > clients_of_sites || cluster.accept != Accept::default() {
+    if !cluster.clients.is_empty() || cluster.accept != Accept::default() {
         lacks.push("[[clients]] and [accept] of the inventory".to_owned());
     }
     set

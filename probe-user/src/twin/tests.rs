@@ -38,7 +38,7 @@ fn read_without(down: &[u8]) -> miette::Result<Twin> {
     let refusal =
         |number: &u8| (target(*number), Refused::of(RefusalReason::Host, format!("db{number}: down")));
     let unreached: Vec<_> = down.iter().map(refusal).collect();
-    let original = Original { file: "shop.toml".into(), cluster: cluster(2), sites: Sites::new() };
+    let original = Original { file: "shop.toml".into(), cluster: cluster(2) };
     read(original, &ChangedCluster, &unreached)
 }
 
@@ -70,7 +70,7 @@ fn a_twin_has_two_to_seven_nodes() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("shop.toml");
     for (nodes, fits) in [(1, false), (2, true), (7, true), (8, false)] {
-        netsplit_fakes::save_inventory(&cluster(nodes), &file);
+        cluster(nodes).save(&file).unwrap();
         assert_eq!(Original::load(&file).is_ok(), fits, "{nodes} nodes");
     }
 }

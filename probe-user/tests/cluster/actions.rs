@@ -474,7 +474,7 @@ fn a_leader_without_time_to_start_is_replaced(cluster: &TestLab, folder: &Path) 
     let mut inventory = cluster.inventory().clone();
     inventory.patroni.primary_start_timeout = Some(0);
     let (file, out) = (folder.join("no-time.toml"), folder.join("no-time"));
-    netsplit_fakes::save_inventory(&inventory, &file);
+    inventory.save(&file).unwrap();
     let mut run = netsplit_command();
     run.arg("run").arg(shipped("patroni-ha/primary-process-1"));
     let output = run.arg("--cluster").arg(file).arg("--out").arg(out).output().unwrap();
@@ -484,7 +484,7 @@ fn a_leader_without_time_to_start_is_replaced(cluster: &TestLab, folder: &Path) 
 fn what_cannot_be_put_back_stands_beside_the_verdict(folder: &Path) {
     // Patroni no longer has the settings of the lab's own inventory.
     let (file, now) = (folder.join("inventory.toml"), Inventory::load(&folder.join("no-time.toml")).unwrap());
-    netsplit_fakes::save_inventory(&Inventory { lab: None, ..now }, &file);
+    Inventory { lab: None, ..now }.save(&file).unwrap();
     let mut run = netsplit_command();
     run.arg("run").arg(write(folder, "left", LEFT_STOPPED)).arg("--yes").arg("--cluster").arg(file);
     let output = run.arg("--out").arg(folder.join("left")).output().unwrap();

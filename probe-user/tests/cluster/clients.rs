@@ -67,7 +67,7 @@ pub(crate) fn run<T: Send>(
 ) -> (Reported, String, T) {
     let (folder, over) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
     let (cluster, out) = (folder.path().join("inventory.toml"), folder.path().join("run"));
-    netsplit_fakes::save_inventory(inventory, &cluster);
+    inventory.save(&cluster).unwrap();
     let mut run = netsplit_command();
     run.arg("run").arg(write(folder.path(), "clients", &format!("title = 'clients'\n{scenario}")));
     run.arg("--cluster").arg(cluster).arg("--out").arg(&out).arg("-v");

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path, time::Duration};
 use netsplit_check::{causes::HarmKind, verdict::RunVerdict};
 use netsplit_history::{Rebuilt, SiteRole};
 use netsplit_lab::{Lab, Layout};
-use netsplit_spec::cluster::{Inventory, InventoryFile};
+use netsplit_spec::cluster::Inventory;
 
 use crate::{
     fixture::{Name, poll_until},
@@ -30,9 +30,8 @@ impl Pair {
         let name = Name::new(name);
         let options = ["--timings", "fast", "--patroni", patroni, "--set", "cluster.standby_site=true"];
         output_of(name.netsplit("up").args(options)).data();
-        let InventoryFile { inventory, sites } =
-            InventoryFile::load(&Layout::of(&name.0).inventory()).unwrap();
-        let clients = sites.values().map(|site| Client {
+        let inventory = Inventory::load(&Layout::of(&name.0).inventory()).unwrap();
+        let clients = inventory.sites.values().map(|site| Client {
             network: site.from.as_ref().unwrap().namespace_path(),
             hosts: vec![inventory.machine(site.machines.last().unwrap()).unwrap().address.to_string()],
             write: format!(r#"{PSQL} "INSERT INTO independent VALUES ($ID)""#).leak(),

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use netsplit_lab::Layout;
-use netsplit_spec::cluster::InventoryFile;
+use netsplit_spec::cluster::Inventory;
 
 use crate::{
     fixture::{Name, poll_until, write},
@@ -31,10 +31,10 @@ step = [
 fn one_link_strands_one_site() {
     let (name, folder) = (Name::new("sites"), tempfile::tempdir().unwrap());
     output_of(name.netsplit("up").args(["--timings", "fast", "--sites", "3", "--round-trip", "10ms"])).data();
-    let InventoryFile { inventory, sites } = InventoryFile::load(&Layout::of(&name.0).inventory()).unwrap();
+    let inventory = Inventory::load(&Layout::of(&name.0).inventory()).unwrap();
     let script = format!("LOGIN={}; {INSERT}", inventory.postgres.as_ref().unwrap().password);
     let script: &str = script.leak();
-    let clients = sites.values().map(|site| Client {
+    let clients = inventory.sites.values().map(|site| Client {
         network: site.from.as_ref().unwrap().namespace_path(),
         hosts: vec![inventory.machine(site.machines.last().unwrap()).unwrap().address.to_string()],
         write: script,

@@ -51,7 +51,7 @@ fn run(lab: &TestLab, change: impl FnOnce(&mut Inventory, &Node)) -> bool {
     let standby = inventory.nodes.iter().find(|node| node.name != leader).unwrap().clone();
     change(&mut inventory, &standby);
     let (cluster, out) = (folder.path().join("inventory.toml"), folder.path().join("run"));
-    netsplit_fakes::save_inventory(&inventory, &cluster);
+    inventory.save(&cluster).unwrap();
     let scenario = write(folder.path(), "behind", &SCENARIO.replace("STANDBY", &standby.name));
     let mut run = netsplit_command();
     run.arg("run").arg(scenario).arg("--cluster").arg(cluster).arg("--out").arg(&out);

@@ -316,7 +316,7 @@ fn only_the_clients_hold_a_smart_shutdown() {
     let mut cluster = Lab::open(&name.0).unwrap().inventory().clone();
     let (dir, inventory) = (cluster.nodes[0].dir.clone().unwrap(), folder.path().join("inventory.toml"));
     (cluster.nodes[0].data_dir, cluster.nodes[0].socket_dir) = (None, None);
-    netsplit_fakes::save_inventory(&cluster, &inventory);
+    cluster.save(&inventory).unwrap();
     let (list, out) = (folder.path().join("list"), folder.path().join("out"));
     let steps = SMART.replace("DIR", dir.to_str().unwrap()).replace("LIST", list.to_str().unwrap());
     let output = output_of(

@@ -4,7 +4,7 @@ use netsplit_base::consequence::Consequence;
 use netsplit_cut::backend::{has_had_nat, warn_of_doubts};
 use netsplit_protocol::cut::CutStatus;
 use netsplit_spec::{
-    cluster::{Inventory, Sites},
+    cluster::Inventory,
     document::in_a_row,
     proof::{CutDoubt, DoubtKind},
 };
@@ -21,7 +21,7 @@ pub(crate) fn doubts(parts: &[CutStatus], cluster: Option<&Inventory>) -> Vec<Cu
 /// netsplit gives a lab no NAT, so someone has changed a lab that has some. On other hosts, NAT is too common for a warning.
 fn nat_in_a_lab(cluster: &Inventory) -> Option<CutDoubt> {
     cluster.lab.as_ref()?;
-    let mut hosts = cluster.hosts(&Sites::new());
+    let mut hosts = cluster.hosts();
     hosts.retain(|host| cluster.name_in_lab(&host.target).is_some() && has_had_nat(&host.target));
     if hosts.is_empty() {
         return None;

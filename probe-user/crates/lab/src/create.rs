@@ -13,7 +13,7 @@ use super::{
     patroni::{self, servers::Servers},
     remove, system,
 };
-use netsplit_spec::cluster::{Inventory, InventoryFile};
+use netsplit_spec::cluster::Inventory;
 
 /// A callback that gets the lab's progress. It can ask to stop.
 type Listener<'a> = &'a mut (dyn FnMut(LabProgress) -> ControlFlow<()> + Send);
@@ -57,10 +57,10 @@ impl Lab {
                 remove::keep_logs(&layout);
             }
         })?;
-        let file = InventoryFile::new(inventory, options.sites());
-        file.save(&layout.inventory())?;
+        let inventory = Inventory { sites: options.sites(), ..inventory };
+        inventory.save(&layout.inventory())?;
         std::mem::forget(unfinished);
-        Ok(Self::new(layout, file.inventory))
+        Ok(Self::new(layout, inventory))
     }
 }
 

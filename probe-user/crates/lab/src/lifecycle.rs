@@ -18,7 +18,7 @@ use super::{
     LabError, LabName, Layout, Options, layout::Machine, patroni, processes, remove, system::SystemLab,
 };
 use netsplit_host::within;
-use netsplit_spec::cluster::{Inventory, InventoryFile, Target};
+use netsplit_spec::cluster::{Inventory, Target};
 
 /// An embedded cluster that is up.
 ///
@@ -150,7 +150,7 @@ impl Options {
             Some(system) => system.inventory(&layout),
             None => patroni::inventory(&layout, self),
         };
-        InventoryFile::new(cluster, self.sites()).inventory
+        Inventory { sites: self.sites(), ..cluster }
     }
 }
 

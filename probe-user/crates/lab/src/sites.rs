@@ -60,7 +60,7 @@ pub(crate) fn sizes(settings: &[String], nodes: Option<u8>) -> Vec<u8> {
 
 impl Options {
     /// Returns the sites that a lab with these options will have.
-    pub fn sites(&self) -> Sites {
+    pub(crate) fn sites(&self) -> Sites {
         let layout = Layout::of(&self.name);
         let sites = self.system.as_ref().map_or_else(|| Shape::of(self).sites, crate::SystemOptions::sites);
         let described = |site: &LabSite| Site {
@@ -88,11 +88,9 @@ mod tests {
         let dynamic = settings.split(' ').map(str::parse).collect::<Result<_, _>>()?;
         let options = Options { settings: Settings { dynamic, tags: Vec::new() }, ..Options::default() };
         options.check().map_err(|error| error.to_string())?;
-        let mut cluster = options.inventory();
-        cluster.remove_clients_of(&options.sites());
-        assert!(cluster.mistakes_of_sites(&options.sites()).is_empty(), "{settings}");
-        let each =
-            options.sites().into_iter().map(|(name, site)| format!("{name}: {}", site.machines.join(" ")));
+        let cluster = options.inventory();
+        assert!(cluster.mistakes_of_sites().is_empty(), "{settings}");
+        let each = cluster.sites.iter().map(|(name, site)| format!("{name}: {}", site.machines.join(" ")));
         Ok(each.collect::<Vec<_>>().join("; "))
     }
 

@@ -341,7 +341,7 @@ fn clients_of(cluster: &Inventory) -> Vec<(Target, Client)> {
         let both = [Does::Write, Does::Read];
         all.extend(both.map(|does| (cluster.written_from().clone(), Client { connect: usual(does), does })));
     }
-    for declared in &cluster.clients {
+    for declared in cluster.declared_clients() {
         let places = match &declared.from {
             None => vec![cluster.written_from().clone()],
             Some(_) if let Some(target) = declared.target() => vec![target],

@@ -139,7 +139,8 @@ impl PreparedScenario {
         let impossible = steps.filter_map(|(step, policy)| {
             let why = match &step.kind {
                 StepKind::Act(act) => act.unmet(inventory)?,
-                _ => policy.as_ref()?.impossible_on(inventory)?,
+                // `mistakes_with_sites` reports a policy that names a site.
+                _ => policy.as_ref().filter(|policy| !policy.names_a_site())?.impossible_on(inventory)?,
             };
             Some(format!("the step `{}` cannot be done: {why}", step.in_words()))
         });

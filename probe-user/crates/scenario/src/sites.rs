@@ -6,7 +6,7 @@ use crate::{
     ActionStep, Impossible, Needs, PreparedScenario, Step, StepContext, StepKind, mistakes::step_in_words,
 };
 use netsplit_spec::{
-    cluster::{Inventory, Site, SiteChange, Sites},
+    cluster::{Inventory, Site, SiteChange},
     policy::{Policy, Role, Roles},
     system::Word,
 };
@@ -74,11 +74,11 @@ impl PreparedScenario {
         primaries
     }
 
-    /// Returns the steps that name a site, and that can never be done with these sites.
-    pub fn mistakes_with_sites(&self, cluster: &Inventory, sites: &Sites) -> Vec<Impossible> {
+    /// Returns the steps that name a site, and that can never be done with the cluster's sites.
+    pub fn mistakes_with_sites(&self, cluster: &Inventory) -> Vec<Impossible> {
         let mut mistakes = Vec::new();
         for (number, step, policy) in self.steps_for(Some(cluster)) {
-            if let Some(Impossible { why, fix }) = mistake_with_sites(step, policy, cluster, sites) {
+            if let Some(Impossible { why, fix }) = mistake_with_sites(step, policy, cluster) {
                 mistakes.push(Impossible { why: format!("{}: {why}", step_in_words(number, step)), fix });
             }
         }
@@ -86,21 +86,16 @@ impl PreparedScenario {
     }
 }
 
-/// Returns the first site that a step names and the cluster lacks, or else why the step's policy never fits these sites.
-fn mistake_with_sites(
-    step: &Step,
-    policy: Option<&Policy>,
-    cluster: &Inventory,
-    sites: &Sites,
-) -> Option<Impossible> {
+/// Returns the first site that a step names and the cluster lacks, or else why the step's policy never fits its sites.
+fn mistake_with_sites(step: &Step, policy: Option<&Policy>, cluster: &Inventory) -> Option<Impossible> {
     let mut roles = step.roles().into_iter().chain(policy.into_iter().flat_map(Policy::roles));
-    if let Some((why, fix)) = roles.find_map(|role| role.missing_site(cluster, sites)) {
+    if let Some((why, fix)) = roles.find_map(|role| role.missing_site(cluster)) {
         return Some(Impossible { why, fix });
     }
     let policy = policy?;
     if !policy.names_a_site() {
         return None;
     }
-    let error = policy.error_with_any_leader(cluster, sites)?;
+    let error = policy.error_with_any_leader(cluster)?;
     Some(Impossible { why: error.why(), fix: error.fix() })
 }

@@ -68,9 +68,9 @@ impl EarlierCuts {
 impl<'a> PlannedCut<'a> {
     /// Resolves the policy. Fails if it does not fit into the tables of the eBPF programs.
     pub(super) fn new(args: &'a Args, policy: &'a Policy) -> miette::Result<Self> {
-        let (cluster, sites) = args.policy.inventory(policy)?;
+        let cluster = args.policy.inventory(policy)?;
         let asker = if args.dry_run { Asker::for_a_preview() } else { Asker::for_a_cut() };
-        let (plan, roles) = args.policy.plan(policy, cluster.as_ref(), &sites, asker)?;
+        let (plan, roles) = args.policy.plan(policy, cluster.as_ref(), asker)?;
         // nft has no such tables.
         if args.backend != BackendChoice::Nft
             && let Some((why, fix)) = too_large(&[policy], cluster.as_ref())

@@ -8,7 +8,7 @@ use netsplit_run::suite::{Suite, SuiteError};
 use netsplit_scenario::{Impossible, PreparedScenario, Scenario};
 use netsplit_spec::{
     application::Application,
-    cluster::{Inventory, InventoryFile, lab_setting::is_of_sites},
+    cluster::{Inventory, lab_setting::is_of_sites},
     document::{LoadError, Problem, Problems},
     policy::{self, Policy, too_large},
 };
@@ -18,9 +18,8 @@ pub(super) fn check(
     name: &str,
     file: Option<&Path>,
     text: &str,
-    described: Option<&InventoryFile>,
+    cluster: Option<&Inventory>,
 ) -> Result<(), SuiteError> {
-    let cluster = described.map(|file| &file.inventory);
     let found: Vec<Problem> = match (kind, file) {
         (FileKind::Inventory | FileKind::System, _) | (FileKind::Suite, None) => Vec::new(),
         (FileKind::Application, _) => {
@@ -30,22 +29,22 @@ pub(super) fn check(
         (FileKind::Policy, _) => {
             let policy = policy::parse(name, text).map_err(LoadError::from)?;
             notice(name, cluster, policy.names_of_a_system());
-            policy_problems(&policy, described)
+            policy_problems(&policy, cluster)
         }
         (FileKind::Scenario, None) => {
             let scenario = Scenario::parse(name, "stdin", text).map_err(LoadError::from)?;
             // On stdin, there is no folder with the files that it names.
             let prepared = PreparedScenario::reading(scenario, |_| Ok(Policy::default()))?;
             notice(name, cluster, prepared.names_of_a_system());
-            mistakes(&prepared, described).into_iter().map(as_problem).collect()
+            mistakes(&prepared, cluster).into_iter().map(as_problem).collect()
         }
         (FileKind::Scenario, Some(file)) => {
             let suite = Suite::load(&[file.to_owned()])?;
             notice(name, cluster, suite.scenarios().flat_map(PreparedScenario::names_of_a_system).collect());
-            suite.scenarios().flat_map(|prepared| mistakes(prepared, described)).map(as_problem).collect()
+            suite.scenarios().flat_map(|prepared| mistakes(prepared, cluster)).map(as_problem).collect()
         }
         // The scenarios of a suite are checked as files of their own, and get their notices then.
-        (FileKind::Suite, Some(file)) => suite_problems(&Suite::load(&[file.to_owned()])?, described),
+        (FileKind::Suite, Some(file)) => suite_problems(&Suite::load(&[file.to_owned()])?, cluster),
     };
     let problems = Problems::default();
     for problem in found {
@@ -54,13 +53,13 @@ pub(super) fn check(
     Ok(problems.conclude(name, text, Ok(())).map_err(LoadError::from)?)
 }
 
-fn policy_problems(policy: &Policy, described: Option<&InventoryFile>) -> Vec<Problem> {
+fn policy_problems(policy: &Policy, cluster: Option<&Inventory>) -> Vec<Problem> {
     let mut problems = Vec::new();
-    if let Some((why, fix)) = too_large(&[policy], described.map(|file| &file.inventory)) {
+    if let Some((why, fix)) = too_large(&[policy], cluster) {
         problems.push(Problem::new(why).help(fix));
     }
-    if let Some(file) = described
-        && let Some(why) = policy.impossible_with_sites(&file.inventory, &file.sites)
+    if let Some(cluster) = cluster
+        && let Some(why) = policy.impossible_on(cluster)
     {
         problems.push(Problem::new(why));
     }
@@ -68,23 +67,23 @@ fn policy_problems(policy: &Policy, described: Option<&InventoryFile>) -> Vec<Pr
 }
 
 /// Returns the mistakes of all scenarios, each with its scenario's id.
-fn suite_problems(suite: &Suite, described: Option<&InventoryFile>) -> Vec<Problem> {
+fn suite_problems(suite: &Suite, cluster: Option<&Inventory>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for prepared in suite.scenarios() {
-        for Impossible { why, fix } in mistakes(prepared, described) {
+        for Impossible { why, fix } in mistakes(prepared, cluster) {
             problems.push(Problem::new(format!("in `{}`, {why}", prepared.scenario().id)).help(fix));
         }
     }
     problems
 }
 
-fn mistakes(prepared: &PreparedScenario, described: Option<&InventoryFile>) -> Vec<Impossible> {
-    let Some(file) = described else { return prepared.mistakes(None) };
-    let mut mistakes = prepared.mistakes(Some(&file.inventory));
+fn mistakes(prepared: &PreparedScenario, cluster: Option<&Inventory>) -> Vec<Impossible> {
+    let Some(cluster) = cluster else { return prepared.mistakes(None) };
+    let mut mistakes = prepared.mistakes(Some(cluster));
     // A scenario's own lab can have other sites than the inventory.
     let has_own_sites = prepared.scenario().lab.set.iter().any(|setting| is_of_sites(setting));
     if !has_own_sites {
-        mistakes.extend(prepared.mistakes_with_sites(&file.inventory, &file.sites));
+        mistakes.extend(prepared.mistakes_with_sites(cluster));
     }
     mistakes
 }

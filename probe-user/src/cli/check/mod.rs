@@ -12,7 +12,7 @@ use output::{Format, Output};
 use super::{ExitCode, lab::load_system};
 use netsplit_lab::{Options, SystemOptions};
 use netsplit_run::suite::SuiteError;
-use netsplit_spec::cluster::{InventoryFile, Sites};
+use netsplit_spec::cluster::Inventory;
 
 pub(super) use output::FileResults;
 
@@ -46,7 +46,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
-    let cluster = args.cluster.as_deref().map(InventoryFile::load).transpose()?;
+    let cluster = args.cluster.as_deref().map(Inventory::load).transpose()?;
     let cluster = match &args.system {
         Some(file) => Some(lab_of(file)?),
         None => cluster,
@@ -67,8 +67,8 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 }
 
 /// Returns the inventory of the lab that `--system` makes.
-fn lab_of(file: &Path) -> miette::Result<InventoryFile> {
+fn lab_of(file: &Path) -> miette::Result<Inventory> {
     let system =
         SystemOptions { system: load_system(file)?, set: Vec::new(), file: file.display().to_string() };
-    Ok(InventoryFile::new(Options { system: Some(system), ..Options::default() }.inventory(), Sites::new()))
+    Ok(Options { system: Some(system), ..Options::default() }.inventory())
 }

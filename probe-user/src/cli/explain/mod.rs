@@ -114,13 +114,13 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     // Report an invalid packet before asking the cluster for its roles.
     let packets = args.packet.iter().map(|text| packet::parse(text)).collect::<Result<Vec<_>, _>>()?;
     let policy = args.policy.policy()?;
-    let (cluster, sites) = args.policy.inventory(&policy)?;
-    let (plan, roles) = args.policy.plan(&policy, cluster.as_ref(), &sites, Asker::for_a_preview())?;
+    let cluster = args.policy.inventory(&policy)?;
+    let (plan, roles) = args.policy.plan(&policy, cluster.as_ref(), Asker::for_a_preview())?;
     if packets.is_empty() {
         let by_site = cluster
             .as_ref()
-            .filter(|_| !sites.is_empty())
-            .map(|cluster| BySite::of(&plan, cluster, &sites, &roles));
+            .filter(|cluster| !cluster.sites.is_empty())
+            .map(|cluster| BySite::of(&plan, cluster, &roles));
         let parties = parties(&roles.without_further_addresses(&plan, cluster.as_ref()), cluster.as_ref());
         explain_reach(args, &plan, &parties, by_site.transpose().map_err(miette::Report::from_err)?)?;
     } else {

@@ -12,7 +12,7 @@ use netsplit_protocol::{
 };
 use netsplit_report::table::columns;
 use netsplit_spec::{
-    cluster::{Host, HostRuns, Inventory, Sites},
+    cluster::{Host, HostRuns, Inventory},
     policy::{Plan, Roles},
     system::Word,
     tables::CompileError,
@@ -24,13 +24,8 @@ use netsplit_spec::{
 pub(super) struct BySite(BTreeMap<String, BTreeMap<String, String>>);
 
 impl BySite {
-    pub(super) fn of(
-        plan: &Plan,
-        cluster: &Inventory,
-        sites: &Sites,
-        roles: &Roles,
-    ) -> Result<Self, CompileError> {
-        let hosts = cluster.hosts(sites);
+    pub(super) fn of(plan: &Plan, cluster: &Inventory, roles: &Roles) -> Result<Self, CompileError> {
+        let (hosts, sites) = (cluster.hosts(), &cluster.sites);
         let links = links(plan, &parties_of(&hosts, cluster, plan, roles))?;
         let row =
             |from: &Word| sites.keys().map(|to| (to.to_string(), cell(&hosts, &links, *from, *to))).collect();

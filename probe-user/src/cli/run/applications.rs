@@ -44,7 +44,7 @@ pub(in crate::cli) fn mistake(application: &Application, cluster: Option<&Invent
         return found(why, "correct the command; `sh` runs it");
     }
     let cluster = cluster?;
-    if cluster.clients.iter().any(|client| client.name == *name) {
+    if cluster.declared_clients().iter().any(|client| client.name == *name) {
         let why = format!("an application and a client are both named `{name}`");
         return found(why, "give the application another `name` in its file");
     }

@@ -180,8 +180,7 @@ pub(super) fn dry_run<'p>(
     cutting: &Cutting,
     format: Format,
 ) -> miette::Result<ExitCode> {
-    let (scenarios, roles): (Vec<_>, _) =
-        (scenarios.collect(), roles_now(cluster).map_err(refused)?.with_sites(connector.sites()));
+    let (scenarios, roles): (Vec<_>, _) = (scenarios.collect(), roles_now(cluster).map_err(refused)?);
     let asks_hosts = |prepared: &&PreparedScenario| {
         needs_rehearsal(prepared.scenario(), cluster) || !prepared.policies_on(cluster).is_empty()
     };
@@ -310,7 +309,6 @@ pub(super) fn agreed<'p>(
         Err(_) if yes => Roles::default(),
         roles => roles.map_err(refused)?,
     };
-    let roles = roles.with_sites(connector.sites());
     let scenarios: Vec<_> = scenarios.collect();
     rehearse_all(&scenarios, cluster, cutting, &roles, agent)?;
     let sites = sites_at_end(&scenarios, cluster, &roles);

@@ -23,7 +23,7 @@ use netsplit_protocol::{agent::Agent, cut::BackendChoice};
 use netsplit_run::runner::Cutting;
 use netsplit_scenario::{LabNeeds, PreparedScenario};
 use netsplit_spec::{
-    cluster::{Inventory, InventoryFile, LocalConnection, lab_setting},
+    cluster::{Inventory, LocalConnection, lab_setting},
     secrets::KNOWN,
 };
 
@@ -124,7 +124,7 @@ impl RunClusterArgs {
             agreed(
                 scenarios.into_iter(),
                 cluster,
-                &HostConnector { sites: labs.sites(&LabNeeds::default()), applications, logs: labs.logs() },
+                &HostConnector { applications, logs: labs.logs() },
                 &labs.cutting,
                 agent,
                 self.yes,
@@ -143,7 +143,7 @@ impl RunClusterArgs {
         &self,
         scenarios: impl Iterator<Item = &'p PreparedScenario>,
     ) -> miette::Result<()> {
-        let InventoryFile { inventory: cluster, sites } = self.planned_file()?;
+        let cluster = self.planned()?;
         let mut scenarios: Vec<_> = scenarios.collect();
         let mut with_clients = cluster.clone();
         for scenario in scenarios.iter().map(|prepared| prepared.scenario()) {
@@ -167,13 +167,12 @@ impl RunClusterArgs {
             // A scenario's own lab can have other nodes.
             let own = of_patroni.map(|main| like(main, &prepared.scenario().lab).inventory());
             // So can its sites. A cluster that is no lab leaves such a scenario out.
-            let own_sites = main.as_ref().map(|main| like(main, &prepared.scenario().lab).sites());
             let has_own_sites =
                 prepared.scenario().lab.set.iter().any(|setting| lab_setting::is_of_sites(setting));
             let on = own.as_ref().unwrap_or(&cluster);
             let mut mistakes = prepared.mistakes(Some(on));
             if own.is_some() || !has_own_sites {
-                mistakes.extend(prepared.mistakes_with_sites(on, own_sites.as_ref().unwrap_or(&sites)));
+                mistakes.extend(prepared.mistakes_with_sites(on));
             }
             mistakes.into_iter().map(|mistake| (&prepared.scenario().id, mistake))
         });
@@ -186,34 +185,26 @@ impl RunClusterArgs {
 
     /// Returns the existing cluster, or the lab as it will be. Asks no host, and makes no lab.
     pub(in crate::cli) fn planned(&self) -> miette::Result<Inventory> {
-        Ok(self.planned_file()?.inventory)
-    }
-
-    fn planned_file(&self) -> miette::Result<InventoryFile> {
-        self.options("run")?.map_or_else(
-            || self.written(),
-            |lab| Ok(InventoryFile { inventory: lab.inventory(), sites: lab.sites() }),
-        )
+        self.options("run")?.map_or_else(|| self.written(), |lab| Ok(lab.inventory()))
     }
 
     /// Returns the existing cluster, with today's addresses.
-    pub(in crate::cli) fn inventory(&self) -> miette::Result<InventoryFile> {
-        let file = self.written()?;
-        Ok(InventoryFile { inventory: located(&file.inventory)?, ..file })
+    pub(in crate::cli) fn inventory(&self) -> miette::Result<Inventory> {
+        located(&self.written()?)
     }
 
     /// Returns the existing cluster as its file describes it.
-    fn written(&self) -> miette::Result<InventoryFile> {
-        let file = InventoryFile::load(&self.standing.inventory().map_err(report)?)?;
-        check_whereabouts(file.inventory.machines())?;
-        Ok(file)
+    fn written(&self) -> miette::Result<Inventory> {
+        let inventory = Inventory::load(&self.standing.inventory().map_err(report)?)?;
+        check_whereabouts(inventory.machines())?;
+        Ok(inventory)
     }
 
     /// Returns the existing cluster, and reserves it for this process if it is a lab.
-    fn standing(&self) -> miette::Result<(InventoryFile, Option<Occupied>)> {
+    fn standing(&self) -> miette::Result<(Inventory, Option<Occupied>)> {
         let inventory = self.inventory()?;
         // If the lab of this inventory no longer exists, the code that connects to the cluster reports the problem.
-        let lab = LabName::of(&inventory.inventory).and_then(|name| Lab::open(&name).ok());
+        let lab = LabName::of(&inventory).and_then(|name| Lab::open(&name).ok());
         let occupied = lab.map(|lab| lab.occupy()).transpose().map_err(report)?;
         Ok((inventory, occupied))
     }

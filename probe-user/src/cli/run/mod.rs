@@ -45,10 +45,7 @@ use netsplit_run::{
     suite::{SUITE_FILE, Suite, SuiteOptions, run as run_suite},
 };
 use netsplit_scenario::{LabNeeds, PreparedScenario, Scenario};
-use netsplit_spec::{
-    cluster::{Inventory, InventoryFile},
-    document::FileKind,
-};
+use netsplit_spec::{cluster::Inventory, document::FileKind};
 
 pub(super) use briefing::DryRun;
 use briefing::{dry_run, refuse_unmet};
@@ -211,7 +208,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         scenario.warnings().for_each(|warning| say(&format!("warning: in `{}`, {warning}", scenario.id)));
     }
     if args.preview.dry_run {
-        let InventoryFile { inventory: mut cluster, sites } = args.cluster.inventory()?;
+        let mut cluster = args.cluster.inventory()?;
         if cluster.lab.is_none() {
             fit(&mut suite, &mut cluster, None)?;
         } else {
@@ -227,7 +224,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
         return dry_run(
             suite.scenarios(),
             &cluster,
-            &HostConnector { sites, applications, ..HostConnector::default() },
+            &HostConnector { applications, ..HostConnector::default() },
             &args.cluster.cutting(args.backend)?,
             args.format,
         );
@@ -312,11 +309,7 @@ fn one(
     let Some(inventory) = labs.main() else { return Ok(ExitCode::HostCannot) };
     let directory = directory(args.out.as_deref(), &prepared.scenario().id);
     let mut progress = RunProgress::begin(prepared.scenario(), inventory.kind(), &directory, verbose);
-    let connect = &HostConnector {
-        sites: labs.sites(&LabNeeds::default()),
-        applications: labs.applications.clone(),
-        logs: labs.logs(),
-    };
+    let connect = &HostConnector { applications: labs.applications.clone(), logs: labs.logs() };
     let cluster = Cluster { inventory, connect, cutting: &labs.cutting };
     let result = run_scenario(prepared, &cluster, &directory, write_reports, stop, &mut progress)?;
     drop(progress);

@@ -13,7 +13,7 @@ use netsplit_run::{
 };
 use netsplit_spec::{
     application,
-    cluster::{Inventory, SiteTables},
+    cluster::Inventory,
     policy::{self, PrintedPlan},
     schema::{read, written},
     system::SystemFile,
@@ -87,15 +87,11 @@ pub(super) fn documents() -> Vec<Document> {
     ]
 }
 
-/// Returns the schema of an inventory's file. The type `Inventory` has all of it but the sites.
+/// Returns the schema of an inventory, with the other name of `etcd`.
 fn inventory() -> Value {
-    let (mut schema, sites) = (read::<Inventory>(), read::<SiteTables>());
-    schema["properties"]["site"] = sites["properties"]["site"].clone();
+    let mut schema = read::<Inventory>();
     schema["properties"]["store"] = schema["properties"]["etcd"].clone();
     schema["properties"]["store"]["description"] =
         "The same as `etcd`. `netsplit discover` writes this name for other stores.".into();
-    for name in ["Site", "StandbySection"] {
-        schema["$defs"][name] = sites["$defs"][name].clone();
-    }
     schema
 }

@@ -308,7 +308,7 @@ mod tests {
                 .map(|(name, place, last)| Node::new(name, target(place), [10, 0, 0, last].into()));
             let observer = named.map(|place| Observer { transport: target(place) });
             let inventory = Inventory { observer, ..Inventory::new("main", Timings::DEFAULT, nodes.into()) };
-            netsplit_fakes::save_inventory(&inventory, &file);
+            inventory.save(&file).unwrap();
             assert_eq!(
                 Inventory::load(&file).map(with_observer).unwrap().observed_from(),
                 &target(expected),

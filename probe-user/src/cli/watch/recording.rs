@@ -38,7 +38,7 @@ use netsplit_run::{
 };
 use netsplit_scenario::{PreparedScenario, Scenario};
 use netsplit_spec::{
-    cluster::{Inventory, InventoryFile, Node, Observer, Sites, Target},
+    cluster::{Inventory, Node, Observer, Target},
     policy::Roles,
 };
 
@@ -51,13 +51,13 @@ pub(super) fn record(
     verbose: bool,
 ) -> miette::Result<ExitCode> {
     ResultKind::Run.refuse_taken(directory)?;
-    let InventoryFile { inventory, sites } = InventoryFile::load(file)?;
+    let inventory = Inventory::load(file)?;
     let logs = args.logs.choice();
     let logs = if crate::pool::standing_lab(&inventory).is_some() { logs.in_a_lab() } else { logs };
     let inventory = &prepared(watched(inventory, args.writes)?, args.writes)?;
     let (shown, events) = mpsc::channel();
     let recording = Recording { writes: args.writes, utc_offset_s: ZonedDateTime::now().offset().seconds() };
-    let connect = Connector { sites, shown, recording, logs };
+    let connect = Connector { shown, recording, logs };
     let scenario = PreparedScenario::new(Scenario::of_a_recording(), directory)?;
     let (is_over, interrupt) = (AtomicBool::new(false), view.interrupt.clone());
     let (begins, has_begun) = mpsc::channel();
@@ -144,7 +144,6 @@ fn member(host: &Target, cluster: &Inventory, events: &EventSink) -> Result<Flee
 }
 
 struct Connector {
-    sites: Sites,
     /// The live view's copy of the events.
     shown: Sender<Event>,
     recording: Recording,
@@ -168,10 +167,6 @@ impl Connect for Connector {
             members.push(FleetMember::awaited(host.clone(), why, move || member(&host, &cluster, &events)));
         }
         Ok(Box::new(Fleet::new(members, Some(cluster), events)))
-    }
-
-    fn sites(&self) -> Sites {
-        self.sites.clone()
     }
 
     fn logs(&self) -> Logs {

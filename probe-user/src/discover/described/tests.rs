@@ -8,7 +8,7 @@ use netsplit_protocol::{
     agent::{Agent, Answer, StopCheck},
     paths::{Arrival, Handshake, Outcome},
 };
-use netsplit_spec::{cluster::InventoryFile, system::SystemFile};
+use netsplit_spec::system::SystemFile;
 
 const FENCING: &str = "kind = 'postgres'\nfencing = true\nfenced = 'true'\nports = { postgres = 5432 }";
 
@@ -82,8 +82,7 @@ impl FakeHosts {
             system: Some(DescribedSystem { file: "s.toml".into(), system }),
             ..Query::default()
         };
-        let old = old.map(|old| InventoryFile::new(old.clone(), BTreeMap::new()));
-        let found = discover::find(&query, old, &Context { hosts: self, notify: &|_| () }).unwrap();
+        let found = discover::find(&query, old.cloned(), &Context { hosts: self, notify: &|_| () }).unwrap();
         (Inventory::parse(&found.inventory, "found.toml").unwrap(), found.unknown.join("\n"))
     }
 }

@@ -15,7 +15,7 @@ use crate::{
 };
 use netsplit_base::{errors::in_a_line, threads::at_once};
 use netsplit_protocol::agent::{Discovered, FoundHaproxy, FoundPatroni, FoundPgbouncer, PatroniChoice};
-use netsplit_spec::cluster::{Inventory, Node, Protected, Sites, Target};
+use netsplit_spec::cluster::{Inventory, Node, Protected, Target};
 
 /// What the nodes said so far.
 #[derive(Default)]
@@ -56,8 +56,6 @@ pub(super) struct DiscoveredCluster {
     pub(super) strangers: Vec<Target>,
     /// Why a target that the operator has named is no node of this cluster.
     pub(super) named_stranger: Option<miette::Report>,
-    /// The two sites, if the cluster is a pair.
-    pub(super) sites: Sites,
 }
 
 /// A node that netsplit could not ask. It can turn out to be one of another cluster.

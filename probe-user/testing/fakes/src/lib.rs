@@ -9,5 +9,5 @@ pub mod host;
 pub mod observers;
 pub mod terminal;
 
-pub use cluster::{haproxy_config, save_inventory};
+pub use cluster::haproxy_config;
 pub use diagnostic::drawn;

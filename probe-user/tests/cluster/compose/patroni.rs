@@ -173,14 +173,14 @@ fn a_subscriber_still_works_after_a_run(project: &Project, mut cluster: Inventor
 
     project.sql(primary, &[create]);
     cluster.client.as_mut().unwrap().connect = format!("{primary} dbname=netsplit");
-    netsplit_fakes::save_inventory(&cluster, folder.join("inventory.toml"));
+    cluster.save(&folder.join("inventory.toml")).unwrap();
     for command in ["run power.toml --dry-run", "run power.toml --yes"] {
         let refused = project.netsplit(&format!("{command} --cluster inventory.toml"));
         refused.assert_ends(3, "`shop` is not on pg");
         refused.assert_ends(3, "`lost_slots = 2`");
     }
     cluster.accept = toml::from_str("lost_slots = 2\nbecause = 'Only standbys fail.'").unwrap();
-    netsplit_fakes::save_inventory(&cluster, folder.join("inventory.toml"));
+    cluster.save(&folder.join("inventory.toml")).unwrap();
     let ran = project.netsplit("run power.toml --cluster inventory.toml --yes --out power");
     assert_eq!(ran.code, Some(0), "{}{}", ran.err, ran.out);
     assert!(ran.err.contains("`host replication replicator 127.0.0.1/32"), "{}", ran.err);
@@ -202,7 +202,7 @@ fn haproxy_is_watched_by_the_socket_in_its_container(project: &Project) {
     let file = project.folder.path().join("inventory.toml");
     let mut cluster = Inventory::load(&file).unwrap();
     cluster.haproxy = Inventory::parse(&found, "found").unwrap().haproxy;
-    netsplit_fakes::save_inventory(&cluster, &file);
+    cluster.save(&file).unwrap();
 }
 
 fn a_container_with_another_address_is_lost(project: &Project) {

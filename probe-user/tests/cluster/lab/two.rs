@@ -77,7 +77,7 @@ fn a_client_writes_into_no_other_cluster(lab: &Lab, other: &Name, its_leader: &s
     // netsplit examines only clusters that it has not made.
     cluster.lab = None;
     let inventory = folder.path().join("cluster.toml");
-    netsplit_fakes::save_inventory(&cluster, &inventory);
+    cluster.save(&inventory).unwrap();
     let scenario = write(folder.path(), "short", SHORT);
 
     let doctor = netsplit_command()

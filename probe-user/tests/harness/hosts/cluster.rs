@@ -110,7 +110,7 @@ impl Hosts {
         }
         inventory.patroni.store = Some(store);
         let (file, home) = (self.on_laptop(INVENTORY), fs::metadata(self.on_laptop("")).unwrap());
-        netsplit_fakes::save_inventory(&inventory, &file);
+        inventory.save(&file).unwrap();
         // Only its owner can read an inventory.
         chown(file, Some(home.uid()), Some(home.gid())).unwrap();
         INVENTORY

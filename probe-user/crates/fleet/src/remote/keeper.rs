@@ -19,7 +19,6 @@ use netsplit_protocol::{
     events::{Event, OrphanedActions, Source, Trouble, Watched},
     wire::{GRACE, Joined},
 };
-use netsplit_spec::{cluster::Inventory, policy::Roles};
 
 /// How often the controller looks at the connection.
 const GLANCE: Duration = Duration::from_millis(100);
@@ -266,9 +265,8 @@ impl Connection {
         clients.take_if(|_| !has_left_rows);
         if *watching == Some(Watching::Run) {
             *watching = Some(Watching::Live { writes: false });
-            let all = Inventory { clients: Vec::new(), ..cluster.clone() }.clients_of_run(&Roles::default());
             if let Some(order) = &mut *clients {
-                order.clients.extend(all.into_iter().flatten().take(1));
+                order.clients.extend(cluster.built_in_clients().into_iter().flatten().take(1));
             }
         }
     }

@@ -164,7 +164,7 @@ fn has_only_clients(node: &Node, context: &ActionContext<'_>) -> bool {
     let cluster = context.cluster;
     cluster.lab.is_some()
         && cluster.machine(&node.name).is_none()
-        && cluster.clients.iter().any(|client| client.target().as_ref() == Some(&node.transport))
+        && cluster.declared_clients().iter().any(|client| client.target().as_ref() == Some(&node.transport))
 }
 
 /// Switches such a machine. It has no server to wait for.

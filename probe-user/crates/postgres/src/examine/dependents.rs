@@ -24,7 +24,8 @@ use netsplit_spec::{
 /// Asks by the route of each client that writes from this host. Says nothing of one that cannot log in: it asks again before it makes a table.
 pub(crate) fn dependents(cluster: &Inventory, access: &Access, identity: Identity<'_>) -> Vec<CheckResult> {
     let usual = cluster.written_from();
-    let declared = cluster.clients.iter().filter(|it| it.does == Does::Write).filter_map(|it| {
+    let clients = cluster.declared_clients();
+    let declared = clients.iter().filter(|it| it.does == Does::Write).filter_map(|it| {
         Some((&*it.name, it.connect.clone()?, it.target().unwrap_or_else(|| usual.clone())))
     });
     let all = [(APP, cluster.written_to(), usual.clone())].into_iter().chain(declared);

@@ -12,7 +12,7 @@ use netsplit_run::{
     suite::{RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
 };
 use netsplit_scenario::{ExpectationVerdict, Judgement, SCENARIO, Scenario};
-use netsplit_spec::{accept::Accept, cluster::InventoryFile};
+use netsplit_spec::{accept::Accept, cluster::Inventory};
 
 pub(super) struct Run<'r> {
     pub row: &'r ScenarioRecord,
@@ -38,14 +38,14 @@ impl<'r> Run<'r> {
         for (row, record) in super::table::runs(suite) {
             let directory = record.directory.as_deref();
             let read = |file| kept(directory?, file);
-            let inventory = read(INVENTORY).and_then(|text| InventoryFile::parse(&text, INVENTORY).ok());
+            let inventory = read(INVENTORY).and_then(|text| Inventory::parse(&text, INVENTORY).ok());
             all.push(Self {
                 row,
                 record,
                 result: directory.and_then(|directory| results.get(directory)),
                 figures: figures_to_show(record),
                 scenario: read(SCENARIO).and_then(|text| Scenario::parse(SCENARIO, &row.id, &text).ok()),
-                limits_of_inventory: inventory.map_or_default(|file| file.inventory.accept),
+                limits_of_inventory: inventory.map_or_default(|inventory| inventory.accept),
             });
         }
         all

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use netsplit_spec::{
-    cluster::{Inventory, Server, Sites, endpoint_address},
+    cluster::{Inventory, Server, endpoint_address},
     policy::Roles,
 };
 
@@ -106,12 +106,7 @@ impl Machine {
 
 impl Layout {
     /// Returns the layout of a cluster with these roles. `tags` has those of each node.
-    pub fn of(
-        cluster: &Inventory,
-        sites: &Sites,
-        roles: &Roles,
-        tags: &BTreeMap<String, BTreeMap<String, String>>,
-    ) -> Self {
+    pub fn of(cluster: &Inventory, roles: &Roles, tags: &BTreeMap<String, BTreeMap<String, String>>) -> Self {
         let cluster = cluster.with_lab_machines().into_owned().spelled_out();
         let has_store_leader = cluster.etcd.endpoints.len().max(cluster.etcd.on.len()) > 1;
         let mut all = Vec::new();
@@ -143,7 +138,8 @@ impl Layout {
             for (key, value) in tags.get(name).into_iter().flatten().filter(|(_, value)| *value != "false") {
                 own.push(if value == "true" { key.clone() } else { format!("{key}={value}") });
             }
-            let site = sites.iter().find(|(_, site)| site.has(name)).map(|(site, _)| site.to_string());
+            let site =
+                cluster.sites.iter().find(|(_, site)| site.has(name)).map(|(site, _)| site.to_string());
             all.push(Machine { role, site, tags: own, is_entered: true, name: name.clone() });
         }
         all.extend(not_entered(&cluster));

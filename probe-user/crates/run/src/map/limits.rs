@@ -34,7 +34,7 @@ pub(super) fn of_other_figures(cluster: &Inventory, times: Times) -> Vec<(Figure
     let mut limits =
         vec![(FigureKind::Outages, f64::from(MOST_OUTAGES)), (FigureKind::TotalOutage, 1.25 * outage_s)];
     // Each standby that is cut off has stale reads. They are harm only for a reader that the inventory declares.
-    if cluster.clients.iter().any(|client| client.does == Does::Read) {
+    if cluster.declared_clients().iter().any(|client| client.does == Does::Read) {
         limits.push((FigureKind::StaleReads, stranded_s));
     }
     limits.retain(|(kind, _)| set_in(&cluster.accept, *kind).is_none());

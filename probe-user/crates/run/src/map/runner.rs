@@ -105,12 +105,13 @@ impl MapSettings {
             cluster.setup().watchdog,
         );
         let mut bytes = serde_json::to_vec(&facts).unwrap_or_default();
+        let clients = cluster.declared_clients();
         // The stored maps of other clusters have checksums without these.
         if cluster.lab.is_some()
             && cluster.system.is_some()
-            && !(cluster.accept.is_default() && cluster.clients.is_empty())
+            && !(cluster.accept.is_default() && clients.is_empty())
         {
-            bytes.extend(serde_json::to_vec(&(&cluster.accept, &cluster.clients)).unwrap_or_default());
+            bytes.extend(serde_json::to_vec(&(&cluster.accept, &clients)).unwrap_or_default());
         }
         let step = |sum: u64, byte: u8| (sum ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         format!("{:016x}", bytes.into_iter().fold(0xcbf2_9ce4_8422_2325, step))

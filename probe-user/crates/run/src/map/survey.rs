@@ -81,8 +81,7 @@ fn layout_by(
     } else {
         BTreeMap::new()
     };
-    let sites = cluster.connect.sites();
-    Ok((Layout::of(inventory, &sites, &roles, &tags), roles.with_sites(sites)))
+    Ok((Layout::of(inventory, &roles, &tags), roles))
 }
 
 /// Watches a cluster. `tell` gets what netsplit does meanwhile.

@@ -17,7 +17,7 @@ use netsplit_history::Figure;
 use netsplit_protocol::agent::{Connection, Side, Transport};
 use netsplit_scenario::Scenario;
 use netsplit_spec::{
-    cluster::{Inventory, Node, Observer, Sites, Target},
+    cluster::{Inventory, Node, Observer, Target},
     policy::{Roles, Targets, resolve},
 };
 use netsplit_stories::Story;
@@ -169,7 +169,7 @@ pub(super) fn patroni() -> Inventory {
 }
 
 fn layout(cluster: &Inventory, roles: &Roles) -> Layout {
-    Layout::of(cluster, &Sites::new(), roles, &BTreeMap::new())
+    Layout::of(cluster, roles, &BTreeMap::new())
 }
 
 fn seen(machine: &str, side: Side, from: &str, to: &str) -> Connection {
@@ -342,7 +342,7 @@ fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
 fn a_switchover_can_bring_the_lead_back_beside_the_same_tags() {
     let cluster = patroni();
     let tags = [("db1".to_owned(), [("noloadbalance".to_owned(), "true".to_owned())].into())].into();
-    let led_by = |leader| Layout::of(&cluster, &Sites::new(), &Roles::led_by(Some(leader)), &tags);
+    let led_by = |leader| Layout::of(&cluster, &Roles::led_by(Some(leader)), &tags);
     let (first, now) = (led_by("db2"), led_by("db1"));
     assert!(!now.is_like(&first) && led_by("db3").is_like(&first));
     assert_eq!(now.successor_for(&first).map(|machine| machine.name.as_str()), Some("db2"));
@@ -464,7 +464,7 @@ fn each_standby_that_a_cut_treats_differently_has_to_win() {
 #[test]
 fn the_standbys_of_a_cascade_are_not_interchangeable() {
     let tags = [("db4".to_owned(), [("replicatefrom".to_owned(), "db3".to_owned())].into())].into();
-    let layout = Layout::of(&patroni(), &Sites::new(), &Roles::led_by(Some("db1")), &tags);
+    let layout = Layout::of(&patroni(), &Roles::led_by(Some("db1")), &tags);
     assert_eq!(
         [1, 2, 3].map(|place| layout.label(place)),
         ["standby", "standby (replicatefrom=db3)", "standby (upstream of db4)"]

@@ -135,7 +135,7 @@ impl<'run> Attempt<'run> {
     /// Waits for a healthy cluster until this moment, then runs the steps.
     pub(super) fn go(&mut self, until: BootInstant) -> Result<(), EarlyEnd> {
         self.wait_for_health(until)?;
-        let roles = roles_now(self.live.events(), &mut None).with_sites(self.cuts.cluster.connect.sites());
+        let roles = roles_now(self.live.events(), &mut None);
         rehearse(self.prepared.scenario(), self.inventory, self.cuts.cluster.cutting, &roles, self.agent)
             .map_err(EarlyEnd::Failed)?;
         self.rehearse_steps(&roles)?;
@@ -327,8 +327,7 @@ impl<'run> Attempt<'run> {
 
     /// Returns the roles when a step begins. The record does not say who leads etcd, so etcd is asked if the step needs that.
     fn roles_for<'r>(&mut self, mut named: impl Iterator<Item = &'r Role>) -> Result<Roles, EarlyEnd> {
-        let mut roles =
-            roles_now(self.live.events(), &mut self.at_start).with_sites(self.cuts.cluster.connect.sites());
+        let mut roles = roles_now(self.live.events(), &mut self.at_start);
         if named.any(|role| *role == Role::StoreLeader) {
             roles.store_leader =
                 self.agent.call::<Roles>(Request::Roles, self.stop).ok().and_then(|it| it.store_leader);

@@ -57,7 +57,8 @@ fn has_tried(events: &[Event], reader: &str) -> bool {
 
 /// Returns why the run cannot begin, if one of these clients is one of `[[clients]]`. The run goes on without the others.
 pub(super) fn refusal(not_working: &[String], inventory: &Inventory, events: &[Event]) -> Option<String> {
-    let client = inventory.clients.iter().find(|client| not_working.contains(&client.name))?;
+    let client =
+        inventory.declared_clients().into_iter().find(|client| not_working.contains(&client.name))?;
     let name = &client.name;
     let why = events.iter().rev().find_map(|event| {
         let write = event.write_by(name).and_then(|it| it.error.clone());

@@ -8,7 +8,7 @@ use netsplit_protocol::{
 };
 use netsplit_spec::{
     application::Application,
-    cluster::{Inventory, Protected, Sites},
+    cluster::{Inventory, Protected},
 };
 
 /// A cluster, the connection to its agent, and the settings for cuts.
@@ -28,11 +28,6 @@ pub trait Connect {
     /// Returns the cluster with the addresses that its machines have now. Only pods change theirs.
     fn locate(&self, cluster: &Inventory) -> Result<Inventory, Refused> {
         Ok(cluster.clone())
-    }
-
-    /// Returns the sites of the cluster.
-    fn sites(&self) -> Sites {
-        Sites::new()
     }
 
     /// Returns the applications of each run.

@@ -99,8 +99,7 @@ pub(super) fn place_observer(
     }
     // If the cluster cannot be asked, the run itself reports that.
     let agent = connector.connect(cluster, &EventSink::discard()).ok()?;
-    let roles =
-        || Some(agent.call::<Roles>(Request::Roles, TO_THE_END).ok()?.with_sites(cluster.connect.sites()));
+    let roles = || agent.call::<Roles>(Request::Roles, TO_THE_END).ok();
     let mut now = roles()?;
     // Before a node leads, it is unknown which nodes the scenario touches.
     while now.leader.is_none()

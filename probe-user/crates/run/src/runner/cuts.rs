@@ -79,8 +79,7 @@ impl<'run> Cuts<'run> {
             protect,
             edges: stored_edges,
         };
-        let parties =
-            parties_of(&inventory.hosts(&self.cluster.connect.sites()), inventory, plan, &located.roles);
+        let parties = parties_of(&inventory.hosts(), inventory, plan, &located.roles);
         let mut paths = netsplit_paths::of_inventory(inventory);
         let links = close_paths(plan, &parties, &mut paths).and_then(|()| links(plan, &parties));
         let place = self.recorder.read(<[Event]>::len);

@@ -11,7 +11,7 @@ use netsplit_base::private::Owner;
 use netsplit_scenario::{SCENARIO, Scenario};
 use netsplit_spec::{
     application::Application,
-    cluster::{Inventory, InventoryFile, Sites},
+    cluster::Inventory,
     secrets::{KNOWN, Secrets},
 };
 
@@ -21,7 +21,6 @@ pub(super) fn begin(
     directory: &Path,
     scenario: &Scenario,
     inventory: &Inventory,
-    sites: Sites,
     applications: &[Application],
     logs: Logs,
 ) -> Result<(Recorder, Scenario), RunError> {
@@ -46,9 +45,7 @@ pub(super) fn begin(
     for application in applications {
         keep(&format!("app-{}.toml", application.name), &application.masked_file(&secrets))?;
     }
-    InventoryFile { inventory: inventory.clone(), sites }
-        .without_passwords()
-        .save(&directory.join(INVENTORY))?;
+    inventory.clone().without_passwords().save(&directory.join(INVENTORY))?;
     Ok((recorder, kept))
 }
 
@@ -72,7 +69,7 @@ mod tests {
         let scenario = Scenario::parse("s", "s", "title = 't'\nexpect = []\nstep.wait = '1s'").unwrap();
         let inventory = Inventory::parse(netsplit_fakes::host::INVENTORY, "x.toml").unwrap();
         let shop = Application::parse("a", "shop.toml".into(), "load = 'mysql -pkept-pw-2'").unwrap();
-        begin(folder.path(), &scenario, &inventory, Sites::new(), &[shop], Logs::Known).unwrap();
+        begin(folder.path(), &scenario, &inventory, &[shop], Logs::Known).unwrap();
         let kept = fs::read_to_string(folder.path().join("app-shop.toml")).unwrap();
         assert!(kept.contains("load = \"mysql -p***\""), "{kept}");
     }

@@ -159,14 +159,8 @@ fn run_with(
     let (mut masked, mut stalls) = (None, None);
     let applications = cluster.connect.applications();
     let begin = |inventory: &Inventory| {
-        let (recorder, scenario) = kept::begin(
-            directory,
-            prepared.scenario(),
-            inventory,
-            cluster.connect.sites(),
-            &applications,
-            cluster.connect.logs(),
-        )?;
+        let (recorder, scenario) =
+            kept::begin(directory, prepared.scenario(), inventory, &applications, cluster.connect.logs())?;
         (masked, stalls) = (Some(scenario), Some(stalls::watch(recorder.sink())));
         Ok::<_, RunError>(recorder)
     };
@@ -268,7 +262,7 @@ fn inventory_of_run(
 /// Returns what the scenario needs and the cluster lacks, in words.
 fn unmet_needs(prepared: &PreparedScenario, cluster: &Cluster<'_>) -> Vec<String> {
     let mut unmet = prepared.unmet(cluster.inventory);
-    for mistake in prepared.mistakes_with_sites(cluster.inventory, &cluster.connect.sites()) {
+    for mistake in prepared.mistakes_with_sites(cluster.inventory) {
         unmet.push(format!("{mistake}; {}", mistake.fix));
     }
     unmet

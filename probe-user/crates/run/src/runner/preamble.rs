@@ -42,7 +42,7 @@ pub(super) fn write(
             to_demote: inventory.command_for(SiteChange::Demote, written),
         }));
     }
-    sink.send(event(Hosts { hosts: inventory.hosts(&cluster.connect.sites()) }));
+    sink.send(event(Hosts { hosts: inventory.hosts() }));
     sink.send(event(Revision::CURRENT));
     let steps = prepared.scenario().steps.iter().map(Step::effect).collect();
     sink.send(event(StepEffects { steps }));

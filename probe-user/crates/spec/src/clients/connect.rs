@@ -8,12 +8,13 @@ use crate::{
 
 impl Inventory {
     /// Returns the connection strings of this inventory that netsplit refuses, each with the reason.
-    pub(crate) fn refused_connects(&self) -> Vec<(&str, Mistake)> {
+    pub(crate) fn refused_connects(&self) -> Vec<(String, Mistake)> {
         let app = self.client.iter().map(|it| ("[client]".to_owned(), &it.connect, Does::Write));
         let reads = self.kubernetes.iter().filter_map(|it| it.reads.as_ref());
         let reads = reads.map(|connect| ("`reads` in [kubernetes]".to_owned(), connect, Does::Read));
-        let all = app.chain(reads).chain(self.clients.iter().filter_map(DeclaredClient::own_connect));
-        all.filter_map(|(of, connect, does)| Some((connect.as_str(), self.refusal(&of, connect, does)?)))
+        let declared = self.declared_clients();
+        let all = app.chain(reads).chain(declared.iter().filter_map(DeclaredClient::own_connect));
+        all.filter_map(|(of, connect, does)| Some((connect.clone(), self.refusal(&of, connect, does)?)))
             .collect()
     }
 

@@ -113,13 +113,32 @@ pub struct ClientOrder {
 impl Inventory {
     /// Returns the clients of a run that begins with these roles. `app` is the first. There are none if netsplit writes nothing.
     pub fn clients_of_run(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
+        self.orders_with(&self.declared_clients(), roles)
+    }
+
+    /// Returns the clients that every run has. `app` is the first.
+    pub fn built_in_clients(&self) -> Result<Vec<ClientOrder>, String> {
+        self.orders_with(&[], &Roles::default())
+    }
+
+    /// Returns the other clients: those of `[[clients]]`, of the sites, and of the scenario. One of the scenario replaces another of its name.
+    pub fn declared_clients(&self) -> Vec<DeclaredClient> {
+        let of_inventory = [self.clients.clone(), self.site_clients()].concat();
+        replaced_by(of_inventory, &self.scenario_clients)
+    }
+
+    fn orders_with(&self, declared: &[DeclaredClient], roles: &Roles) -> Result<Vec<ClientOrder>, String> {
         if self.why_no_client().is_some() {
             return Ok(Vec::new());
         }
-        (self.profile().clients)(self, roles)
+        (self.profile().clients)(self, declared, roles)
     }
 
-    pub(crate) fn clients_by_sql(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
+    pub(crate) fn clients_by_sql(
+        &self,
+        declared: &[DeclaredClient],
+        roles: &Roles,
+    ) -> Result<Vec<ClientOrder>, String> {
         let on_route = |name, sessions: &[Session], timeout, counts| {
             let mut client = self.order(name, self.written_from(), Route::Connect(self.written_to()));
             client.plan = ClientPlan { sessions: sessions.to_vec(), timeout, counts, ..client.plan };
@@ -134,16 +153,20 @@ impl Inventory {
         let with_socket = whole.nodes_with_data().filter(|node| node.socket_dir.is_some());
         all.extend(with_socket.map(|node| self.beside(node)));
         all.extend((self.nodes_with_data().count() > 1).then(|| self.reader()));
-        for client in &self.clients {
+        for client in declared {
             all.push(self.declared(client, roles)?);
         }
         Ok(all)
     }
 
     /// Returns the clients of a system that commands describe. Only a driver keeps a session, and it has time limits of its own.
-    pub(crate) fn clients_by_commands(&self, roles: &Roles) -> Result<Vec<ClientOrder>, String> {
+    pub(crate) fn clients_by_commands(
+        &self,
+        declared_clients: &[DeclaredClient],
+        roles: &Roles,
+    ) -> Result<Vec<ClientOrder>, String> {
         let beside = self.nodes.iter().map(|node| format!("{BESIDE}{}", node.name));
-        let declared = self.clients.iter().map(|client| client.name.clone());
+        let declared = declared_clients.iter().map(|client| client.name.clone());
         let names: Vec<_> = [APP.to_owned()].into_iter().chain(beside).chain(declared).collect();
         if names.len() > RunNumber::MOST_CLIENTS {
             return Err(format!(
@@ -170,7 +193,7 @@ impl Inventory {
             client.plan.counts = Counts::WithLostWritesAnywhere;
             all.push(client);
         }
-        for declared in &self.clients {
+        for declared in declared_clients {
             let connect = declared.resolved_connect(self, roles)?.or_else(|| connect.clone());
             let mut client = order(&declared.name, &declared.place(self, roles)?, None, connect);
             client.plan.does = declared.does;
@@ -182,19 +205,19 @@ impl Inventory {
         Ok(all)
     }
 
-    /// Returns the names of these clients, which do not depend on roles.
+    /// Returns the names of the clients of a run, which do not depend on roles.
     pub fn client_names(&self) -> Vec<String> {
-        let built_in = Self { clients: Vec::new(), ..self.clone() }.clients_of_run(&Roles::default());
-        let built_in = built_in.into_iter().flatten().map(|client| client.plan.name);
-        let declared = self.clients.iter().filter(|_| self.why_no_client().is_none());
-        built_in.chain(declared.map(|client| client.name.clone())).collect()
+        if self.why_no_client().is_some() {
+            return Vec::new();
+        }
+        let built_in = self.built_in_clients().into_iter().flatten().map(|client| client.plan.name);
+        built_in.chain(self.declared_clients().into_iter().map(|client| client.name)).collect()
     }
 
-    /// Returns the inventory with the clients of a scenario. They replace its own clients of the same names.
+    /// Returns the inventory with the clients of a scenario.
     #[must_use]
     pub fn with_clients(&self, more: &[DeclaredClient]) -> Self {
-        let own = self.clients.iter().filter(|own| more.iter().all(|other| other.name != own.name));
-        Self { clients: own.chain(more).cloned().collect(), ..self.clone() }
+        Self { scenario_clients: replaced_by(self.scenario_clients.clone(), more), ..self.clone() }
     }
 
     /// Returns a writer that counts, with one kept session and the usual patience.
@@ -271,4 +294,11 @@ impl Inventory {
         client.plan = ClientPlan { does, sessions: vec![session], timeout, on_timeout, ..client.plan };
         Ok(client)
     }
+}
+
+/// Returns the `earlier` clients whose names no `later` one has, and then the later ones.
+fn replaced_by(mut earlier: Vec<DeclaredClient>, later: &[DeclaredClient]) -> Vec<DeclaredClient> {
+    earlier.retain(|client| later.iter().all(|other| other.name != client.name));
+    earlier.extend_from_slice(later);
+    earlier
 }

@@ -78,10 +78,11 @@ impl Inventory {
             }
         }
         let of_app = moved.client.iter_mut().map(|client| &mut client.connect);
-        let of_others = moved.clients.iter_mut().filter_map(|client| client.connect.as_mut());
-        let of_reader = moved.kubernetes.iter_mut().filter_map(|kubernetes| kubernetes.reads.as_mut());
-        for text in of_app.chain(of_others).chain(of_reader).chain(&mut moved.etcd.endpoints) {
+        for text in of_app.chain(&mut moved.etcd.endpoints) {
             *text = replace_addresses(text, &changes);
+        }
+        for connect in moved.further_connects_mut() {
+            *connect = replace_addresses(connect, &changes);
         }
         moved
     }

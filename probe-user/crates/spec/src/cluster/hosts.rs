@@ -5,12 +5,12 @@ use std::iter;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Inventory, Server, Sites, Target};
+use super::{Inventory, Server, Target};
 use crate::{clients::DeclaredClient, system::Word};
 
 impl Inventory {
     /// Returns the machines, and then the hosts on which only clients run.
-    pub fn hosts(&self, sites: &Sites) -> Vec<Host> {
+    pub fn hosts(&self) -> Vec<Host> {
         let cluster = self.with_lab_machines();
         let mut hosts = Vec::new();
         for machine in cluster.machines() {
@@ -28,7 +28,7 @@ impl Inventory {
             } else {
                 HostRuns::Haproxy
             };
-            let site = sites.iter().find(|(_, site)| site.has(&machine.name)).map(|(name, _)| *name);
+            let site = self.sites.iter().find(|(_, site)| site.has(&machine.name)).map(|(name, _)| *name);
             hosts.push(Host {
                 name: machine.name.clone(),
                 target: machine.transport.clone(),
@@ -37,12 +37,16 @@ impl Inventory {
                 site,
             });
         }
-        let of_clients = iter::once(self.written_from().clone())
-            .chain(self.clients.iter().filter_map(DeclaredClient::target));
-        for target in of_clients.collect::<Vec<Target>>() {
+        let clients = self.declared_clients();
+        for target in
+            iter::once(self.written_from().clone()).chain(clients.iter().filter_map(DeclaredClient::target))
+        {
             if hosts.iter().all(|host| host.target != target) {
-                let site =
-                    sites.iter().find(|(_, site)| site.from.as_ref() == Some(&target)).map(|(name, _)| *name);
+                let site = self
+                    .sites
+                    .iter()
+                    .find(|(_, site)| site.from.as_ref() == Some(&target))
+                    .map(|(name, _)| *name);
                 hosts.push(Host {
                     name: cluster.name_of_host(&target),
                     target,

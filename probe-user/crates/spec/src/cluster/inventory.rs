@@ -13,20 +13,20 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, InventoryFile, Kubernetes, LabFacts, LogLocation,
-    Node, Observer, PatroniSetup, Postgres, Protected, Site, SshHost, Target, Timings,
+    Certificates, Client, EtcdEndpoints, HaproxyEndpoints, Kubernetes, LabFacts, LogLocation, Node, Observer,
+    PatroniSetup, Postgres, Protected, Site, SiteMistake, Sites, SshHost, Target, Timings,
 };
 use crate::{
     accept::Accept,
     clients::DeclaredClient,
     cluster::Server,
-    document::{Problem, Problems, Rejected, not_a_file_name},
+    document::{self, Problem, Problems, Rejected, not_a_file_name},
     endpoint::HttpEndpoint,
     libpq::Mistake,
-    secrets::Secrets,
+    secrets::{KNOWN, Secrets},
     system::System,
 };
-use netsplit_base::visible::is_hidden;
+use netsplit_base::{private::Owner, visible::is_hidden};
 
 /// A cluster: its nodes, the services around them, and the host from which netsplit watches them.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
@@ -71,6 +71,9 @@ pub struct Inventory {
     /// More clients for every run, beside those that netsplit always has.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clients: Vec<DeclaredClient>,
+    /// The clients that a run's scenario adds. [`Inventory::declared_clients`] lists them with the others.
+    #[serde(skip)]
+    pub scenario_clients: Vec<DeclaredClient>,
     /// The login for PostgreSQL. The default is Patroni's own login, which each agent reads from Patroni's configuration on its host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub postgres: Option<Postgres>,
@@ -94,6 +97,9 @@ pub struct Inventory {
     #[serde(rename = "node")]
     #[schemars(length(min = 1))]
     pub nodes: Vec<Node>,
+    /// The sites, by their names. Rules, topologies and actions name one as `@site:NAME`.
+    #[serde(rename = "site", default, skip_serializing_if = "Sites::is_empty")]
+    pub sites: Sites,
 }
 
 /// The fix if two entries have the same name or address.
@@ -129,6 +135,7 @@ impl Inventory {
             observer: None,
             client: None,
             clients: Vec::new(),
+            scenario_clients: Vec::new(),
             virtual_address: None,
             postgres: None,
             tls: None,
@@ -137,21 +144,53 @@ impl Inventory {
             kubernetes: None,
             lab: None,
             nodes,
+            sites: Sites::new(),
         }
     }
 
     /// Reads a file. From then on, this process masks the inventory's secrets.
     pub fn load(path: &Path) -> Result<Self, InventoryError> {
-        InventoryFile::load(path).map(|file| file.inventory)
+        let text = document::text_of_file(path)
+            .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?;
+        let mut inventory = Self::parse(&text, &path.display().to_string())?;
+        if let Some(system) = &mut inventory.system {
+            system.is_from(path);
+        }
+        KNOWN.learn(|secrets| secrets.add_inventory(&inventory));
+        Ok(inventory)
     }
 
     /// Parses and validates an inventory; `name` is the file's name in errors.
     pub fn parse(text: &str, name: &str) -> Result<Self, Rejected> {
-        InventoryFile::parse(text, name).map(|file| file.inventory)
+        let check = |written: &Self, problems: &Problems| {
+            let mut inventory = written.clone().with_psql();
+            for SiteMistake { value, why, fix } in inventory.mistakes_of_sites() {
+                problems.report_near(text, &value, why, &fix);
+                // The client and the cluster of a wrong site would only repeat the mistake.
+                inventory.sites.clear();
+            }
+            inventory.check(text, problems);
+        };
+        document::deserialize(name, text, check)
+            .map(Self::with_psql)
+            .map_err(|problems| document::FileKind::Inventory.explain(name, text, problems))
     }
 
-    /// Returns the file's text. It has no default value of a key that the cluster's kind does not use.
-    pub(super) fn to_toml(&self) -> Result<String, toml::ser::Error> {
+    /// Writes the whole file, or leaves the old one unchanged.
+    pub fn save(&self, path: &Path) -> Result<(), InventoryError> {
+        let write = |source| InventoryError::Write { path: path.to_owned(), source };
+        let text = self.to_toml().map_err(|error| write(io::Error::other(error)))?;
+        Owner::caller().write(path, text).map_err(write)
+    }
+
+    /// Returns the file's text. The sites are at its end.
+    fn to_toml(&self) -> Result<String, toml::ser::Error> {
+        let without_sites = Self { sites: Sites::new(), ..self.clone() };
+        Ok(without_sites.used_keys_as_toml()? + &self.sites_as_toml()?)
+    }
+
+    /// Leaves out the default value of each key that the cluster's kind does not use.
+    fn used_keys_as_toml(&self) -> Result<String, toml::ser::Error> {
         if self.profile().knows(Server::Patroni) {
             return toml::to_string_pretty(self);
         }
@@ -168,27 +207,38 @@ impl Inventory {
         toml::to_string_pretty(&file)
     }
 
-    /// Returns the inventory as a run's directory keeps it.
+    /// Returns the inventory as a run's directory keeps it. The scenario's clients are among its `[[clients]]`.
     #[must_use]
     pub fn without_passwords(mut self) -> Self {
         let mut secrets = Secrets::default();
         secrets.add_inventory(&self);
+        // A file must not have the name of a site's client in `[[clients]]`.
+        let of_sites = self.site_clients();
+        self.clients = self.declared_clients();
+        self.clients.retain(|client| of_sites.iter().all(|of_site| of_site.name != client.name));
+        self.scenario_clients.clear();
         if let Some(client) = &mut self.client {
             client.connect = client.without_password();
         }
-        for connect in self.clients.iter_mut().filter_map(|client| client.connect.as_mut()) {
+        for connect in self.further_connects_mut() {
             *connect = super::without_password(connect);
-        }
-        for reads in self.kubernetes.iter_mut().filter_map(|kubernetes| kubernetes.reads.as_mut()) {
-            *reads = super::without_password(reads);
         }
         let of_postgres = self.postgres.iter_mut().map(|login| &mut login.password);
         for password in of_postgres.chain(self.etcd.login.iter_mut().map(|login| &mut login.password)) {
             "(not kept)".clone_into(password);
         }
-        self.system.iter_mut().flat_map(|system| system.sites.values_mut()).for_each(Site::forget_login);
+        self.sites.values_mut().for_each(Site::forget_login);
         // A command or a URL can have them, too.
         secrets.in_data(Self { system: self.system.map(System::without_secrets), ..self })
+    }
+
+    /// Returns the connection strings of the declared clients, and that of `reader` in Kubernetes.
+    pub(super) fn further_connects_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let of_clients =
+            self.clients.iter_mut().chain(&mut self.scenario_clients).map(|client| &mut client.connect);
+        let of_sites = self.sites.values_mut().map(|site| &mut site.connect);
+        let of_reader = self.kubernetes.iter_mut().map(|kubernetes| &mut kubernetes.reads);
+        of_clients.chain(of_sites).chain(of_reader).flatten()
     }
 
     /// Returns the inventory as the agent of another host needs it. Places on the controller's machine are other hosts there.
@@ -196,10 +246,12 @@ impl Inventory {
     pub fn as_seen_elsewhere(&self) -> Self {
         let controller = SshHost { user: None, host: "the-controller".to_owned(), port: None };
         // An agent gets only its own clients, when they start. Their connection strings can have passwords.
-        let mut seen = Self { clients: Vec::new(), ..self.clone() };
+        let mut seen = Self { clients: Vec::new(), scenario_clients: Vec::new(), ..self.clone() };
+        for site in seen.sites.values_mut() {
+            site.connect = None;
+        }
         let on_haproxy = seen.haproxy.iter_mut().flat_map(|haproxy| &mut haproxy.on);
-        let sites = seen.system.iter_mut().flat_map(|system| system.sites.values_mut());
-        let of_sites = sites.flat_map(|Site { etcd, haproxy, .. }| {
+        let of_sites = seen.sites.values_mut().flat_map(|Site { etcd, haproxy, .. }| {
             etcd.on.iter_mut().chain(haproxy.iter_mut().flat_map(|haproxy| &mut haproxy.on))
         });
         let machines = seen.nodes.iter_mut().chain(&mut seen.etcd.on).chain(on_haproxy).chain(of_sites);
@@ -269,7 +321,7 @@ impl Inventory {
     }
 
     /// Reports values that no inventory may have.
-    pub(super) fn check(&self, text: &str, problems: &Problems) {
+    fn check(&self, text: &str, problems: &Problems) {
         let report =
             |message: String, help: &str, value: &str| problems.report_near(text, value, message, help);
         if self.nodes.is_empty() {
@@ -308,16 +360,13 @@ impl Inventory {
         self.check_limits_and_clients(&report);
         for (connect, Mistake { why, fix }) in self.refused_connects() {
             // A problem with a place shows its line.
-            if super::without_password(connect) == connect {
-                report(why, &fix, connect);
+            if super::without_password(&connect) == connect {
+                report(why, &fix, &connect);
             } else {
                 problems.report(Problem::new(why).help(fix));
             }
         }
         self.check_store(&report);
-        for mistake in self.system.iter().flat_map(|system| self.mistakes_of_pair(&system.sites)) {
-            report(mistake.why, &mistake.fix, &mistake.value);
-        }
         for (_, site) in self.site_clusters() {
             site.check_timings(&report);
             site.check_store(&report);
@@ -355,8 +404,9 @@ impl Inventory {
         if let Some((message, help)) = self.accept.mistake() {
             report(message.to_owned(), help, "[accept]");
         }
-        for (index, client) in self.clients.iter().enumerate() {
-            if let Some(mistake) = client.mistake(&self.clients[..index]) {
+        let clients = self.declared_clients();
+        for (index, client) in clients.iter().enumerate() {
+            if let Some(mistake) = client.mistake(&clients[..index]) {
                 report(mistake.message, mistake.help, mistake.value);
             } else if let Some(why) = client.unmet(self) {
                 match &client.from {
@@ -425,9 +475,7 @@ address = "10.0.0.2"
         assert_eq!((inventory.namespace.as_str(), inventory.nodes[0].rest_port), ("/service/", 8008));
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("inventory.toml");
-        InventoryFile { inventory: inventory.clone(), sites: crate::cluster::Sites::new() }
-            .save(&file)
-            .unwrap();
+        inventory.save(&file).unwrap();
         assert_eq!(Inventory::load(&file).unwrap(), inventory);
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "no draft stays");
     }

@@ -36,6 +36,6 @@ pub use patroni::{
     },
 };
 pub use protected::{Protected, ProtectedError};
-pub use site::{InventoryFile, Site, SiteMistake, SiteTables, Sites};
+pub use site::{Site, SiteMistake, Sites};
 pub(crate) use target::endpoint_port;
 pub use target::{SshHost, Target, TargetError, endpoint_address};

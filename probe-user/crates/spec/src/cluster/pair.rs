@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Inventory, Node, Observer, Site, SiteMistake, Sites, Timings};
+use super::{Inventory, Node, Observer, Site, SiteMistake, Timings};
 use crate::system::{SystemKind, Word};
 use netsplit_base::shell;
 
@@ -58,7 +58,7 @@ pub enum SiteChange {
 }
 
 impl Site {
-    pub(crate) fn is_a_cluster(&self) -> bool {
+    fn is_a_cluster(&self) -> bool {
         !self.scope.is_empty()
     }
 
@@ -85,15 +85,9 @@ impl Inventory {
         self.paired_sites().next().is_some()
     }
 
-    /// Returns the sites that are clusters. They lack their clients' routes, which can have passwords.
+    /// Returns the sites that are clusters.
     pub fn paired_sites(&self) -> impl Iterator<Item = (Word, &Site)> {
-        self.system.iter().flat_map(|system| &system.sites).map(|(name, site)| (*name, site))
-    }
-
-    pub(super) fn take_clusters_of(&mut self, sites: &Sites) {
-        let Some(system) = &mut self.system else { return };
-        let clusters = sites.iter().filter(|(_, site)| site.is_a_cluster());
-        system.sites = clusters.map(|(name, site)| (*name, Site { connect: None, ..site.clone() })).collect();
+        self.sites.iter().filter(|(_, site)| site.is_a_cluster()).map(|(name, site)| (*name, site))
     }
 
     /// Returns each of these sites as the inventory of one cluster under Patroni.
@@ -165,13 +159,13 @@ impl Inventory {
         shell::line(words)
     }
 
-    /// Returns what keeps these sites from being a pair. The inventory must have taken their clusters.
-    pub(super) fn mistakes_of_pair(&self, sites: &Sites) -> Vec<SiteMistake> {
+    /// Returns what keeps the sites from being a pair.
+    pub(super) fn mistakes_of_pair(&self) -> Vec<SiteMistake> {
         let mut mistakes = Vec::new();
         let mut report = |value: String, why: String, fix: &str| {
             mistakes.push(SiteMistake { value, why, fix: fix.to_owned() });
         };
-        for (name, site) in sites {
+        for (name, site) in &self.sites {
             let mut report =
                 |why: &str, fix| report(format!("site.{name}"), format!("the site `{name}` {why}"), fix);
             if !site.is_a_cluster() {
@@ -208,7 +202,10 @@ impl Inventory {
                 );
             }
         }
-        for node in self.nodes.iter().filter(|_| self.paired_sites().count() == 2) {
+        if self.system.is_none() || self.paired_sites().count() != 2 {
+            return mistakes;
+        }
+        for node in &self.nodes {
             if !self.paired_sites().any(|(_, site)| site.has(&node.name)) {
                 let why = format!("the node `{}` is in neither of the two clusters", node.name);
                 report(node.name.clone(), why, "add it to `machines` of its site");
@@ -223,7 +220,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::cluster::{InventoryFile, Server};
+    use crate::cluster::Server;
 
     const PAIR: &str = "system = { kind = 'postgres', failover = '30s' }
 node = [
@@ -270,14 +267,14 @@ timings = { ttl = 20, loop_wait = 2, retry_timeout = 5 }
 
     #[test]
     fn a_pair_is_saved_with_each_site_once_and_without_passwords() {
-        let (file, folder) = (InventoryFile::parse(PAIR, "x.toml").unwrap(), tempfile::tempdir().unwrap());
+        let (pair, folder) = (Inventory::parse(PAIR, "x.toml").unwrap(), tempfile::tempdir().unwrap());
         let path = folder.path().join("x.toml");
-        file.save(&path).unwrap();
-        assert_eq!(InventoryFile::load(&path).unwrap(), file);
+        pair.save(&path).unwrap();
+        assert_eq!(Inventory::load(&path).unwrap(), pair);
         assert_eq!(fs::read_to_string(&path).unwrap().matches("shop-dr").count(), 1);
-        InventoryFile { sites: Sites::new(), ..file.clone() }.save(&path).unwrap();
-        assert_eq!(Inventory::load(&path).unwrap(), file.inventory);
-        assert!(!format!("{:?}", file.without_passwords()).contains("hunter22"));
+        let sent = serde_json::to_string(&pair).unwrap();
+        assert_eq!(serde_json::from_str::<Inventory>(&sent).unwrap(), pair, "an agent gets both clusters");
+        assert!(!format!("{:?}", pair.without_passwords()).contains("hunter22"));
     }
 
     #[test]
@@ -290,7 +287,7 @@ timings = { ttl = 20, loop_wait = 2, retry_timeout = 5 }
             ("['a1', 'a2', 'ea']", "['a1', 'a2']", "has `ea` in its tables"),
             ("scope = 'shop-dr'", "scope = 'x'\npatroni = { standby_cluster = [] }", "sees which site"),
         ] {
-            let rejected = InventoryFile::parse(&PAIR.replace(from, to), "x.toml").expect_err(said);
+            let rejected = Inventory::parse(&PAIR.replace(from, to), "x.toml").expect_err(said);
             assert!(format!("{rejected:?}").contains(said), "{rejected:?}");
         }
     }

@@ -1,21 +1,19 @@
 //! The sites of a cluster: the tables `[site.NAME]` of its inventory.
 
-use std::{collections::BTreeMap, io, path::Path};
+use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Certificates, EtcdEndpoints, HaproxyEndpoints, Inventory, InventoryError, Node, PatroniSetup,
-    StandbySection, Target, Timings, without_password,
+    Certificates, EtcdEndpoints, HaproxyEndpoints, Inventory, Node, PatroniSetup, StandbySection, Target,
+    Timings,
 };
 use crate::{
     clients::{DeclaredClient, Does, OnTimeout, Session},
-    document::{self, Patience, Problems, Rejected, did_you_mean},
-    secrets::{KNOWN, Secrets},
+    document::{Patience, did_you_mean},
     system::Word,
 };
-use netsplit_base::private::Owner;
 
 /// The sites of a cluster, by their names.
 pub type Sites = BTreeMap<Word, Site>;
@@ -93,94 +91,6 @@ impl Site {
     }
 }
 
-/// All that the file of an inventory has. The clients of the sites are among those of `inventory`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InventoryFile {
-    pub inventory: Inventory,
-    pub sites: Sites,
-}
-
-/// The key of the sites in the file.
-#[derive(JsonSchema, Serialize)]
-pub struct SiteTables {
-    /// The sites, by their names. Rules, topologies and actions name one as `@site:NAME`.
-    #[serde(default)]
-    site: Sites,
-}
-
-impl SiteTables {
-    /// Returns the tables as the end of an inventory's text. It is empty without sites.
-    pub fn text(sites: &Sites) -> Result<String, toml::ser::Error> {
-        if sites.is_empty() {
-            return Ok(String::new());
-        }
-        Ok(format!("\n{}", toml::to_string(&Self { site: sites.clone() })?))
-    }
-}
-
-impl InventoryFile {
-    /// Adds the clients and the clusters of the sites to an inventory.
-    pub fn new(mut inventory: Inventory, sites: Sites) -> Self {
-        inventory.remove_clients_of(&sites);
-        if !sites.is_empty() {
-            inventory.take_clusters_of(&sites);
-        }
-        inventory.clients.extend(sites.iter().filter_map(|(name, site)| site.client(*name)));
-        Self { inventory, sites }
-    }
-
-    /// Reads a file. From then on, this process masks the inventory's secrets.
-    pub fn load(path: &Path) -> Result<Self, InventoryError> {
-        let text = document::text_of_file(path)
-            .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?;
-        let mut file = Self::parse(&text, &path.display().to_string())?;
-        file.inventory.system.iter_mut().for_each(|system| system.is_from(path));
-        KNOWN.learn(|secrets| secrets.add_inventory(&file.inventory));
-        Ok(file)
-    }
-
-    /// Parses and validates an inventory; `name` is the file's name in errors.
-    pub fn parse(text: &str, name: &str) -> Result<Self, Rejected> {
-        let check = |inventory: &Inventory, sites: &Sites, problems: &Problems| {
-            let mistakes = inventory.mistakes_of_sites(sites);
-            // The client of a wrong site would only repeat the mistake.
-            let sites = if mistakes.is_empty() { sites.clone() } else { Sites::new() };
-            for SiteMistake { value, why, fix } in mistakes {
-                problems.report_near(text, &value, why, &fix);
-            }
-            Self::new(inventory.clone().with_psql(), sites).inventory.check(text, problems);
-        };
-        let (inventory, sites) = document::deserialize_with(name, text, "site", check)
-            .map_err(|problems| document::FileKind::Inventory.explain(name, text, problems))?;
-        Ok(Self::new(inventory.with_psql(), sites))
-    }
-
-    /// Writes the whole file, or leaves the old one unchanged.
-    pub fn save(&self, path: &Path) -> Result<(), InventoryError> {
-        let write = |source| InventoryError::Write { path: path.to_owned(), source };
-        let mut inventory = self.inventory.clone();
-        inventory.remove_clients_of(&self.sites);
-        if !self.sites.is_empty() {
-            inventory.take_clusters_of(&Sites::new());
-        }
-        let text = inventory.to_toml().and_then(|text| Ok(text + &SiteTables::text(&self.sites)?));
-        let text = text.map_err(|error| write(io::Error::other(error)))?;
-        Owner::caller().write(path, text).map_err(write)
-    }
-
-    /// Returns the file as a run's directory keeps it.
-    #[must_use]
-    pub fn without_passwords(mut self) -> Self {
-        let mut secrets = Secrets::default();
-        secrets.add_inventory(&self.inventory);
-        for connect in self.sites.values_mut().filter_map(|site| site.connect.as_mut()) {
-            *connect = secrets.in_data(without_password(connect));
-        }
-        self.sites.values_mut().for_each(Site::forget_login);
-        Self { inventory: self.inventory.without_passwords(), sites: secrets.in_data(self.sites) }
-    }
-}
-
 /// What is wrong with a site.
 pub struct SiteMistake {
     /// The text in the file that it is about.
@@ -190,23 +100,29 @@ pub struct SiteMistake {
 }
 
 impl Inventory {
-    /// Removes the clients that these sites have added.
-    pub fn remove_clients_of(&mut self, sites: &Sites) {
-        let names: Vec<_> = sites.iter().filter_map(|(name, site)| Some(site.client(*name)?.name)).collect();
-        self.clients.retain(|client| !names.contains(&client.name));
+    /// Returns the client of each site that has one.
+    pub(crate) fn site_clients(&self) -> Vec<DeclaredClient> {
+        self.sites.iter().filter_map(|(name, site)| site.client(*name)).collect()
     }
 
-    /// Returns what is wrong with these sites. The inventory must not have their clients yet.
-    pub fn mistakes_of_sites(&self, sites: &Sites) -> Vec<SiteMistake> {
-        let mut cluster = self.with_lab_machines().into_owned();
-        cluster.take_clusters_of(sites);
-        let mut mistakes = cluster.mistakes_of_pair(sites);
+    /// Returns the tables of the sites as the end of an inventory's text. It is empty without sites.
+    pub(super) fn sites_as_toml(&self) -> Result<String, toml::ser::Error> {
+        if self.sites.is_empty() {
+            return Ok(String::new());
+        }
+        Ok(format!("\n{}", toml::to_string(&BTreeMap::from([("site", &self.sites)]))?))
+    }
+
+    /// Returns what is wrong with the sites.
+    pub fn mistakes_of_sites(&self) -> Vec<SiteMistake> {
+        let cluster = self.with_lab_machines();
+        let mut mistakes = cluster.mistakes_of_pair();
         if !mistakes.is_empty() {
             return mistakes;
         }
         let machines = cluster.machines();
         let mut site_of_member = BTreeMap::new();
-        for (&name, site) in sites {
+        for (&name, site) in &self.sites {
             mistakes.extend(no_machines(name, site));
             mistakes.extend(unknown_machines(name, site, &machines));
             mistakes.extend(client_outside_site(name, site, &machines));
@@ -332,18 +248,37 @@ machines = ['e1']
 
     #[test]
     fn sites_get_clients_and_are_saved_without_passwords() {
-        let file = InventoryFile::parse(THREE_SITES, "x.toml").unwrap();
-        let clients: Vec<_> =
-            file.inventory.clients.iter().map(|it| (&*it.name, it.from.as_deref())).collect();
+        let inventory = Inventory::parse(THREE_SITES, "x.toml").unwrap();
+        let clients = inventory.declared_clients();
+        let clients: Vec<_> = clients.iter().map(|it| (&*it.name, it.from.as_deref())).collect();
         assert_eq!(clients, [("site-a", Some("ssh:app1")), ("site-b", Some("db3"))]);
-        assert_eq!(Inventory::parse(THREE_SITES, "x.toml").unwrap(), file.inventory);
+        assert_eq!(inventory.clients, []);
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.toml");
-        file.save(&path).unwrap();
-        assert_eq!(InventoryFile::load(&path).unwrap(), file);
-        file.without_passwords().save(&path).unwrap();
+        inventory.save(&path).unwrap();
+        assert_eq!(Inventory::load(&path).unwrap(), inventory);
+        inventory.without_passwords().save(&path).unwrap();
         assert!(!std::fs::read_to_string(&path).unwrap().contains("hunter22"));
-        assert_eq!(InventoryFile::load(&path).unwrap().sites.len(), 3);
+        assert_eq!(Inventory::load(&path).unwrap().sites.len(), 3);
+    }
+
+    #[test]
+    fn the_clients_of_a_scenario_come_last_and_replace_those_of_sites() {
+        let text = format!("{THREE_SITES}[[clients]]\nname = 'shop'");
+        let inventory = Inventory::parse(&text, "x.toml").unwrap();
+        let client = |name: &str| DeclaredClient { name: name.to_owned(), ..inventory.clients[0].clone() };
+        let names = |clients: Vec<DeclaredClient>| clients.into_iter().map(|it| it.name).collect::<Vec<_>>();
+        let of_run = inventory.with_clients(&[client("batch"), client("site-a")]);
+        assert_eq!(names(of_run.declared_clients()), ["shop", "site-b", "batch", "site-a"]);
+        assert_eq!(names(of_run.without_passwords().clients), ["shop", "batch"]);
+    }
+
+    #[test]
+    fn an_agent_gets_the_sites_without_the_routes_of_their_clients() {
+        let seen = Inventory::parse(THREE_SITES, "x.toml").unwrap().as_seen_elsewhere();
+        let sent = serde_json::to_string(&seen).unwrap();
+        assert!(!sent.contains("hunter22"), "{sent}");
+        assert_eq!(serde_json::from_str::<Inventory>(&sent).unwrap().sites.len(), 3);
     }
 
     #[test]
@@ -359,7 +294,7 @@ machines = ['e1']
             ("[site.b]", "[sites.b]", "did you mean `site`"),
             ("[site.b]", "[[clients]]\nname = 'site-b'\n[site.b]", "is the name of the client of the site"),
         ] {
-            let rejected = InventoryFile::parse(&THREE_SITES.replace(from, to), "x.toml").expect_err(said);
+            let rejected = Inventory::parse(&THREE_SITES.replace(from, to), "x.toml").expect_err(said);
             assert!(format!("{rejected:?}").contains(said), "{rejected:?}");
         }
     }

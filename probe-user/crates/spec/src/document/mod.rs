@@ -44,7 +44,6 @@ pub use name::{did_you_mean, in_a_row, list_of, nearest, not_a_file_name, not_a_
 pub use patience::Patience;
 pub use problem::{Problem, Problems, Rejected, Reported, TextPosition};
 pub(crate) use reader::deserialize;
-pub(crate) use reader::deserialize_with;
 pub use reader::read;
 pub use source::QuotedText;
 pub(crate) use syntax::with_quotes;

@@ -9,8 +9,7 @@ use toml::{
 };
 
 use super::{
-    Problems, Rejected, Reported, Span, Table, Value, excerpt::Excerpt, nearest, source::line_of, syntax,
-    table::unknown_field, typed,
+    Problems, Rejected, Reported, Span, Table, Value, excerpt::Excerpt, source::line_of, syntax, typed,
 };
 
 /// The most syntax errors to report. A text with more was not meant to be TOML.
@@ -45,33 +44,6 @@ pub(crate) fn deserialize<T: DeserializeOwned>(
             typed::read(PhantomData::<T>, Value::new("", "", &root, &problems))
         })
         .inspect(|built| check(built, &problems));
-    problems.conclude(name, text, built)
-}
-
-/// Does the same for a file of two types. The second one has the value of the key `key`, and the first one all other keys.
-pub(crate) fn deserialize_with<T: DeserializeOwned, Part: DeserializeOwned + Default>(
-    name: &str,
-    text: &str,
-    key: &'static str,
-    check: impl FnOnce(&T, &Part, &Problems),
-) -> Result<(T, Part), Rejected> {
-    let problems = Problems::default();
-    let built = parse(text, &problems)
-        .and_then(|root| {
-            let mut root = root.into_inner();
-            let part = root.remove(key);
-            if let Some(mistyped) = root.keys().find(|other| nearest(other.get_ref(), [key]).is_some()) {
-                let problem =
-                    unknown_field("the file", mistyped.get_ref(), mistyped.span().into(), &[key], |_| false);
-                return Err(problems.report(problem));
-            }
-            let root = Spanned::new(0..0, DeValue::Table(root));
-            let rest = typed::read(PhantomData::<T>, Value::new("", "", &root, &problems));
-            let part =
-                part.map(|part| typed::read(PhantomData::<Part>, Value::new("", key, &part, &problems)));
-            Ok((rest?, part.transpose()?.unwrap_or_default()))
-        })
-        .inspect(|(rest, part)| check(rest, part, &problems));
     problems.conclude(name, text, built)
 }
 

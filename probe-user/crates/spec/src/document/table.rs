@@ -113,8 +113,7 @@ pub(super) fn unknown_field(
     known: &[&'static str],
     has: impl Fn(&str) -> bool,
 ) -> Problem {
-    // Only netsplit's own programs use a field that begins with `_`.
-    let known = known.iter().copied().filter(|key| !key.starts_with('_'));
+    let known = known.iter().copied();
     let help = did_you_mean(name, known.clone().filter(|key| !has(key)))
         .unwrap_or_else(|| format!("{what} has {}", list_of(known, "and")));
     Problem::new(format!("{what} has no field `{name}`")).at(place, "unknown field").help(help)

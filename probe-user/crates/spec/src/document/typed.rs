@@ -52,7 +52,10 @@ pub(super) fn read<'de, S: DeserializeSeed<'de>>(seed: S, value: Value<'_>) -> R
             let fields = value.content().as_table();
             let key = fields.and_then(|fields| fields.get_key_value(name.as_str()));
             let place = key.map_or_else(|| value.span(), |(key, _)| key.span().into());
-            let has = |key: &str| fields.is_some_and(|fields| fields.contains_key(key));
+            // `[sites.b]` can mean `[site.b]`, although the file has `[site.a]`.
+            let has = |key: &str| {
+                fields.and_then(|fields| fields.get(key)).is_some_and(|it| !has_only_tables(it.get_ref()))
+            };
             value.problems().report(unknown_field(&what(), &name, place, known, has))
         }
         Refusal::Missing(key) => value.problems().report(
@@ -61,6 +64,13 @@ pub(super) fn read<'de, S: DeserializeSeed<'de>>(seed: S, value: Value<'_>) -> R
                 .help(format!("add `{key}`; `netsplit schema` describes every field")),
         ),
     })
+}
+
+/// Returns whether a value is a table of named tables, to which a file can add another one.
+fn has_only_tables(value: &DeValue<'_>) -> bool {
+    value
+        .as_table()
+        .is_some_and(|table| !table.is_empty() && table.values().all(|it| it.get_ref().is_table()))
 }
 
 /// Reports what a type's parser said. Its fix begins with "write".

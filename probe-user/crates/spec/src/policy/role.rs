@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 
 use super::resolve::Answers;
 use crate::{
-    cluster::{Pod, Sites},
+    cluster::Pod,
     document::{Reported, Value, did_you_mean},
     schema::{named, one_or_more},
     system::Word,
@@ -330,9 +330,6 @@ pub struct Roles {
     /// What [`resolve_asking`](super::resolve_asking) has found out at that moment.
     #[serde(skip)]
     pub(crate) answers: Option<Answers>,
-    /// The sites of the cluster.
-    #[serde(skip)]
-    pub(crate) sites: Sites,
 }
 
 impl Roles {

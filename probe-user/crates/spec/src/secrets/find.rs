@@ -37,7 +37,10 @@ impl Secrets {
     pub fn add_inventory(&mut self, inventory: &Inventory) {
         self.add_name(&inventory.scope);
         inventory.machines().iter().for_each(|machine| self.add_name(&machine.name));
-        inventory.clients.iter().for_each(|client| self.add_name(&client.name));
+        let clients = inventory.declared_clients();
+        for client in &clients {
+            self.add_name(&client.name);
+        }
         if let Some(login) = &inventory.postgres {
             self.add_name(&login.user);
             self.add_name(&login.database);
@@ -48,7 +51,7 @@ impl Secrets {
             self.add(&login.password);
         }
         let addresses = (inventory.client.iter().map(|client| &client.connect))
-            .chain(inventory.clients.iter().filter_map(|client| client.connect.as_ref()))
+            .chain(clients.iter().filter_map(|client| client.connect.as_ref()))
             .chain(inventory.kubernetes.iter().filter_map(|kubernetes| kubernetes.reads.as_ref()))
             .chain(inventory.haproxy.iter().filter_map(|haproxy| haproxy.stats_url.as_ref()))
             .chain(&inventory.etcd.endpoints);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{System, SystemFacts};
 use crate::{
-    clients::{ClientOrder, Does},
+    clients::{ClientOrder, DeclaredClient, Does},
     cluster::{Inventory, Server},
     libpq::{self, Mistake},
     policy::Roles,
@@ -38,8 +38,8 @@ pub enum SystemKind {
     Nodes,
 }
 
-/// Returns the clients of a run that begins with these roles.
-type PlanClients = fn(&Inventory, &Roles) -> Result<Vec<ClientOrder>, String>;
+/// Returns the built-in clients, and then these declared ones, for a run that begins with these roles.
+type PlanClients = fn(&Inventory, &[DeclaredClient], &Roles) -> Result<Vec<ClientOrder>, String>;
 
 /// What a kind of system has.
 #[derive(Debug)]

@@ -14,7 +14,7 @@ use super::{DeclaredKind, ServerSpec, SystemKind, Word};
 use crate::{
     accept::Accept,
     clients::DeclaredClient,
-    cluster::{Inventory, Sites},
+    cluster::Inventory,
     document::{Patience, Scalar, time_span},
 };
 
@@ -118,10 +118,6 @@ pub struct System {
     /// The servers on each node, by the names that `stop`, `start`, `kill` and `pause` use.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub server: BTreeMap<Word, ServerSpec>,
-    /// The sites that are clusters under Patroni. A file has them as `[site.NAME]`, and agents get them here.
-    #[serde(rename = "_sites", default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(skip)]
-    pub sites: Sites,
     /// The own servers of each node of a lab, from the tables `[[node]]` of a [`SystemFile`](super::SystemFile).
     #[serde(skip)]
     pub lab_nodes: Vec<BTreeMap<Word, ServerSpec>>,
@@ -235,7 +231,6 @@ impl System {
             driver_dir: None,
             file_dir: None,
             setup: None,
-            sites: Sites::new(),
             lab_nodes: Vec::new(),
             lab_accept: Accept::default(),
             lab_clients: Vec::new(),

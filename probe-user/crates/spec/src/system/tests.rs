@@ -25,9 +25,7 @@ fn an_inventory_may_have_only_nodes_and_is_saved_without_patronis_keys() {
         [only, cluster("kind = 'commands'\nrole = 'x'\nports = { data = 1 }\n[system.server.s]\nunit = 'u'")]
     {
         let path = folder.path().join("i.toml");
-        crate::cluster::InventoryFile { inventory: inventory.clone(), sites: crate::cluster::Sites::new() }
-            .save(&path)
-            .expect("saved");
+        inventory.save(&path).expect("saved");
         let text = std::fs::read_to_string(&path).expect("read");
         assert!(["timings", "_port", "scope", "namespace"].iter().all(|key| !text.contains(key)), "{text}");
         assert_eq!(Inventory::load(&path).expect("loaded"), inventory);

@@ -31,8 +31,7 @@ impl<'c> Commands<'c> {
 
     /// Starts `app`. It stops with the other clients, because the controller reads the rows back.
     fn start_app(&self, watcher: &mut Watcher) -> Result<(), ObserveError> {
-        let alone = Inventory { clients: Vec::new(), ..self.0.clone() };
-        let orders = alone.clients_of_run(&Roles::default()).map_err(ObserveError::Client)?;
+        let orders = self.0.built_in_clients().map_err(ObserveError::Client)?;
         let Some(order) = orders.first() else { return Ok(()) };
         let apps = self.in_each_group(watcher, order, (RunNumber::random(), 0));
         watcher.groups().iter().for_each(|group| Operations::await_app(&group.reporter));

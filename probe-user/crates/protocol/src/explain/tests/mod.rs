@@ -210,12 +210,9 @@ fn a_plan_of_many_prefixes_has_few_rows() {
 #[test]
 fn a_path_is_closed_or_hindered_or_open() {
     use crate::events::{NeededPath, PathUse};
-    use netsplit_spec::{
-        cluster::Sites,
-        policy::{
-            Action::{Delay, Drop},
-            Roles,
-        },
+    use netsplit_spec::policy::{
+        Action::{Delay, Drop},
+        Roles,
     };
     let cluster = cluster(3);
     for (terms, expected) in [
@@ -228,7 +225,7 @@ fn a_path_is_closed_or_hindered_or_open() {
         ("action = 'delay'\ndelay = '20ms'", (None, false, None)),
     ] {
         let plan = plan(&format!("[[rule]]\nnode = 'pg1'\n{terms}"), Some(&cluster));
-        let parties = parties_of(&cluster.hosts(&Sites::default()), &cluster, &plan, &Roles::default());
+        let parties = parties_of(&cluster.hosts(), &cluster, &plan, &Roles::default());
         let mut paths = [NeededPath::new("pg2", "pg1", 5432, PathUse::Replication)];
         close_paths(&plan, &parties, &mut paths).unwrap();
         assert_eq!((paths[0].closed_by, paths[0].flaps, paths[0].hindered_by), expected, "{terms}");

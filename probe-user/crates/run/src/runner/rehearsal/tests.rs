@@ -91,8 +91,7 @@ fn every_shipped_scenario_is_accepted_with_the_inventory_of_discover() {
     files.retain(|file| fs::read_to_string(file).unwrap().contains("[[step]]"));
     for file in files {
         let prepared = PreparedScenario::new(Scenario::load(&file).unwrap(), file.parent().unwrap()).unwrap();
-        let sites = if file.parent().unwrap().ends_with("dr-drill") { &pair } else { &sites };
-        let roles = || roles().with_sites(sites.clone());
+        cluster.sites.clone_from(if file.parent().unwrap().ends_with("dr-drill") { &pair } else { &sites });
         // Also the cuts that are for other settings. A rehearsal leaves out one that it cannot resolve.
         for policy in prepared.policies.iter().flatten() {
             let targets = Targets { cluster: Some(&cluster), local: Target::Local };

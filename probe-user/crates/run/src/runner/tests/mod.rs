@@ -211,15 +211,7 @@ fn a_kept_inventory_has_no_password() {
     inventory.client = Some(Client { connect: "host=pg1 password=secret".to_owned(), from: None });
     inventory.etcd.login = Some(Login { user: "root".to_owned(), password: "secret".to_owned() });
     let scenario = Scenario::parse("s.toml", "s", CUT_AND_REVERT).expect("a good scenario");
-    kept::begin(
-        folder.path(),
-        &scenario,
-        &inventory,
-        netsplit_spec::cluster::Sites::new(),
-        &[],
-        crate::runner::Logs::Known,
-    )
-    .expect("two files");
+    kept::begin(folder.path(), &scenario, &inventory, &[], crate::runner::Logs::Known).expect("two files");
     let kept = fs::read_to_string(folder.path().join("inventory.toml")).expect("an inventory");
     assert!(kept.contains("root") && !kept.contains("secret"), "{kept}");
 }

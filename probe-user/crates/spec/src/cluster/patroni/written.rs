@@ -10,9 +10,8 @@ use serde::Serialize;
 use toml::Value;
 
 use crate::{
-    cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, Node, Sites, node::Machine},
+    cluster::{EtcdEndpoints, HaproxyEndpoints, Inventory, Node, node::Machine},
     schema,
-    system::System,
 };
 use netsplit_base::visible::visible;
 
@@ -83,12 +82,7 @@ impl Inventory {
             add("Runs show which machines hold this address.", "", line("virtual_address", address)?);
         }
         if let Some(system) = &self.system {
-            let system = System { sites: Sites::new(), ..system.clone() };
-            add(
-                &remark_or("[system]", "Patroni does not manage this cluster."),
-                "",
-                line("system", &system)?,
-            );
+            add(&remark_or("[system]", "Patroni does not manage this cluster."), "", line("system", system)?);
         } else if self.profile().has("[timings]") {
             let about = remark_or("[timings]", "Patroni's dynamic configuration, in seconds.");
             add(&about, "[timings]\n", described(&self.timings)?);
@@ -155,7 +149,7 @@ impl Inventory {
             add(note, "", String::new());
         }
         let client = remark_or("[client]", &CLIENT.replace(HOST, self.any_place()));
-        Ok(text + &self.hints(&client))
+        Ok(text + &self.hints(&client) + &self.sites_as_toml()?)
     }
 
     /// Returns the comments about the tables that the inventory lacks. `client` is the one about `[client]`.

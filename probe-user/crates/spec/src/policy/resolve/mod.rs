@@ -36,7 +36,7 @@ use std::{
 };
 
 use super::{NodePlan, Plan, PlannedRule, Policy, Port, PortRange, Role, Roles};
-use crate::cluster::{Inventory, Node, Server, Sites, Store, Target, endpoint_port};
+use crate::cluster::{Inventory, Node, Server, Store, Target, endpoint_port};
 use peers::prefixes_of;
 use rule::placed;
 use targets::RuleTarget;
@@ -146,22 +146,16 @@ impl Policy {
     /// Returns why the policy can never be resolved on this cluster, whichever node leads, and the fix. So a run can be refused before it
     /// begins.
     pub fn impossible_on(&self, cluster: &Inventory) -> Option<String> {
-        // An `Inventory` does not say which sites there are.
-        if self.names_a_site() { None } else { self.impossible_with_sites(cluster, &Sites::new()) }
-    }
-
-    /// Does the same for a cluster with these sites.
-    pub fn impossible_with_sites(&self, cluster: &Inventory, sites: &Sites) -> Option<String> {
-        let error = self.error_with_any_leader(cluster, sites)?;
+        let error = self.error_with_any_leader(cluster)?;
         Some(format!("{}; {}", error.why(), error.fix()))
     }
 
     /// Returns the first error, if the policy cannot be resolved whichever node leads. The error has the reason and the fix apart.
-    pub fn error_with_any_leader(&self, cluster: &Inventory, sites: &Sites) -> Option<ResolveError> {
+    pub fn error_with_any_leader(&self, cluster: &Inventory) -> Option<ResolveError> {
         let targets = Targets { cluster: Some(cluster), local: Target::Local };
         let mut first = None;
         for roles in possible_roles(cluster) {
-            let Err(error) = resolve(self, &targets, &roles.with_sites(sites.clone())) else { return None };
+            let Err(error) = resolve(self, &targets, &roles) else { return None };
             // Only the hosts know whether a name has an address.
             if error.needs_a_host() {
                 return None;
@@ -190,7 +184,6 @@ fn possible_roles(cluster: &Inventory) -> Vec<Roles> {
                 nofailover: cluster.patroni.nofailover.clone(),
                 without_data: BTreeSet::new(),
                 answers: None,
-                sites: Sites::new(),
                 store_leader: Some(leader.clone()),
                 of_groups: cluster.groups().iter().map(|group| (*group, old_leader.clone())).collect(),
                 groups_on: BTreeMap::new(),

@@ -2,20 +2,14 @@
 
 use super::{Why, possible_roles};
 use crate::{
-    cluster::{Inventory, Site, Sites},
+    cluster::{Inventory, Site},
     policy::{Policy, Role, Roles},
     system::Word,
 };
 
 impl Roles {
-    /// Names the sites of the cluster.
-    #[must_use]
-    pub fn with_sites(self, sites: Sites) -> Self {
-        Self { sites, ..self }
-    }
-
     /// Returns the site that a role means, or why there is none, and the fix.
-    pub fn site(&self, role: &Role, cluster: &Inventory) -> Result<&Site, (String, String)> {
+    pub fn site<'c>(&self, role: &Role, cluster: &'c Inventory) -> Result<&'c Site, (String, String)> {
         self.site_of(role, cluster).map(|(_, site)| site).map_err(|why| (why.to_string(), why.fix()))
     }
 
@@ -24,13 +18,17 @@ impl Roles {
         self.site_of(role, cluster).map(|(name, _)| name).map_err(|why| format!("{why}; {}", why.fix()))
     }
 
-    pub(in crate::policy) fn site_of(&self, role: &Role, cluster: &Inventory) -> Result<(Word, &Site), Why> {
-        let mut sites = self.sites.iter().map(|(name, site)| (*name, site));
-        if self.sites.is_empty() {
+    pub(in crate::policy) fn site_of<'c>(
+        &self,
+        role: &Role,
+        cluster: &'c Inventory,
+    ) -> Result<(Word, &'c Site), Why> {
+        let mut sites = cluster.sites.iter().map(|(name, site)| (*name, site));
+        if cluster.sites.is_empty() {
             return Err(Why::NoSites { role: role.clone() });
         }
         if let Role::Site(name) | Role::ClientOf(name) = role {
-            let known = || self.sites.keys().map(Word::to_string).collect();
+            let known = || cluster.sites.keys().map(Word::to_string).collect();
             return sites
                 .find(|(own, _)| own == name)
                 .ok_or_else(|| Why::UnknownSite { name: *name, known: known() });
@@ -56,13 +54,11 @@ impl Roles {
 
 impl Role {
     /// Returns why the role can never mean a site of this cluster, and the fix.
-    pub fn missing_site(&self, cluster: &Inventory, sites: &Sites) -> Option<(String, String)> {
+    pub fn missing_site(&self, cluster: &Inventory) -> Option<(String, String)> {
         if !self.is_site() {
             return None;
         }
-        let each = possible_roles(cluster)
-            .into_iter()
-            .map(|roles| roles.with_sites(sites.clone()).site(self, cluster).err());
+        let each = possible_roles(cluster).into_iter().map(|roles| roles.site(self, cluster).err());
         each.collect::<Option<Vec<_>>>()?.into_iter().next()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Found, Lookup, Targets, resolve_asking};
 use crate::{
-    cluster::{InventoryFile, Target, site::tests::THREE_SITES},
+    cluster::{Inventory, Target, site::tests::THREE_SITES},
     policy::{Peer, Roles, parse},
 };
 
@@ -22,10 +22,10 @@ fn held(on: &Target, lookup: &Lookup) -> Result<Vec<Found>, String> {
 
 /// Returns each rule with its node and its peers, and then the warnings; or why there is no plan.
 fn planned(part: &str, leader: &str) -> String {
-    let InventoryFile { inventory, sites } = InventoryFile::parse(THREE_SITES, "x.toml").unwrap();
+    let inventory = Inventory::parse(THREE_SITES, "x.toml").unwrap();
     let policy = parse("p.toml", &format!("{part}\naction = 'drop'")).expect(part);
     let targets = Targets { cluster: Some(&inventory), local: Target::Local };
-    let mut roles = Roles::led_by(Some(leader)).with_sites(sites);
+    let mut roles = Roles::led_by(Some(leader));
     let plan = match resolve_asking(&policy, &targets, &mut roles, held) {
         Ok(plan) => plan,
         Err(error) => return error.why(),

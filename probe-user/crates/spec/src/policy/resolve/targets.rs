@@ -64,7 +64,7 @@ impl<'a> Targets<'a> {
             .filter(|entry| entry.is_site())
             .map(|entry| Ok(roles.site_of(entry, cluster)?.0));
         let sites = sites.collect::<Result<Vec<_>, Why>>()?;
-        for (rank, (name, site)) in (machines.len()..).zip(&roles.sites) {
+        for (rank, (name, site)) in (machines.len()..).zip(&cluster.sites) {
             let host = site.client_host(cluster).filter(|_| sites.contains(name));
             targets.extend(host.map(|target| RuleTarget { node: None, target: Cow::Borrowed(target), rank }));
         }

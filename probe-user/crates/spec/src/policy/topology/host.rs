@@ -83,14 +83,15 @@ impl MemberResolver<'_> {
     /// Returns all machines of the cluster, and the hosts of all sites' clients.
     pub(super) fn all_hosts(&self, site: &Role) -> Result<Vec<ResolvedMember>, Why> {
         let cluster = self.targets.cluster_for(site)?;
-        let sites = self.roles.sites.iter().filter(|(_, site)| site.client_host(cluster).is_some());
+        let sites = cluster.sites.iter().filter(|(_, site)| site.client_host(cluster).is_some());
         let clients = sites.map(|(name, _)| ResolvedMember::ClientOf(*name));
         Ok(cluster.machines().into_iter().map(ResolvedMember::node).chain(clients).collect())
     }
 
     /// Returns the members of all sites.
     pub(super) fn in_sites(&self) -> Result<Vec<ResolvedMember>, Why> {
-        self.members(&self.roles.sites.keys().map(|name| Member::Node(Role::Site(*name))).collect::<Vec<_>>())
+        let names = self.targets.cluster.iter().flat_map(|cluster| cluster.sites.keys());
+        self.members(&names.map(|name| Member::Node(Role::Site(*name))).collect::<Vec<_>>())
     }
 
     /// Returns the nodes that a role means, at least one.

@@ -28,7 +28,7 @@ use netsplit_run::{
 use netsplit_scenario::LabNeeds;
 use netsplit_simulator::{Behaviour, Case, Disturbance, Fault, Hindrance, Place, System, record_of};
 use netsplit_spec::{
-    cluster::{Healed, Inventory, Sites},
+    cluster::{Healed, Inventory},
     policy::Roles,
 };
 
@@ -126,7 +126,7 @@ impl ClusterPool for Simulated<'_> {
 
 impl MapPool for Simulated<'_> {
     fn layout(&self) -> Result<Layout, Failure> {
-        Ok(Layout::of(&self.inventory, &Sites::new(), &Roles::led_by(Some("n1")), &BTreeMap::new()))
+        Ok(Layout::of(&self.inventory, &Roles::led_by(Some("n1")), &BTreeMap::new()))
     }
 
     fn connections(&self) -> Result<Vec<Connection>, Failure> {

@@ -242,7 +242,8 @@ impl Setting<'_> {
 fn users_of_run(inventory: &Inventory, access: &Access) -> BTreeSet<String> {
     let of_app = inventory.written_to();
     let of_reader = inventory.kubernetes.iter().flat_map(|kubernetes| &kubernetes.reads);
-    let declared = inventory.clients.iter().flat_map(|client| &client.connect);
+    let clients = inventory.declared_clients();
+    let declared = clients.iter().flat_map(|client| &client.connect);
     let named = [&of_app].into_iter().chain(of_reader).chain(declared).filter_map(|connect| user_in(connect));
     named.chain(access.postgres().user().map(str::to_owned)).collect()
 }

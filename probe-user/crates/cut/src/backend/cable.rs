@@ -63,8 +63,8 @@ pub(super) fn fitted(node: &NodePlan, planned: &PlannedRule, links: &Links) -> R
 
 /// Keeps the rule from the interfaces of the host's containers and virtual machines.
 fn spare_guests(node: &str, rule: &mut PlannedRule, links: &Links, routes: &[Route]) {
-    rule.narrowing.guests = links.spare_guests(rule, routes);
-    let spared = rule.narrowing.guests.join(", ");
+    rule.surroundings.guests = links.spare_guests(rule, routes);
+    let spared = rule.surroundings.guests.join(", ");
     if !spared.is_empty() {
         let what = format!(
             "leaves the host's own containers and virtual machines alone, on {spared}; `interfaces` names the cables"
@@ -157,7 +157,7 @@ pub(crate) fn with_routers_spared(
 ) -> Result<Plan, CutError> {
     let mut plan = plan.clone();
     for NodePlan { node, target, rules } in &mut plan.nodes {
-        for rule in rules.iter_mut().filter(|rule| rule.narrowing.may_name_router) {
+        for rule in rules.iter_mut().filter(|rule| rule.surroundings.may_name_router) {
             // A target that cannot be entered gets its error when it is prepared.
             let Ok((routes, own)) = within(target, || (routes(), addresses())) else { continue };
             let (routes, own) = (routes.map_err(DatapathError::from)?, own.map_err(DatapathError::from)?);

@@ -93,6 +93,7 @@ impl Capabilities {
             loopback: _,
             interfaces: _,
             spared_interfaces: _,
+            surroundings: _,
             addresses: _,
             except: _,
             reject_with: _,

@@ -16,10 +16,7 @@ use netsplit_host::{look_up, path_on};
 use netsplit_protocol::cut::{CutStatus, Lapse};
 use netsplit_spec::{
     cluster::Target,
-    policy::{
-        Found, Lookup, PlannedRule, PortRange, Protocol,
-        narrow::{NamedPeer, ProcessBy},
-    },
+    policy::{Found, Lookup, NamedPeer, PlannedRule, PortRange, Protocol, narrow::ProcessBy},
 };
 
 /// How long all answers together may take. A name without an answer keeps its meaning.
@@ -58,7 +55,7 @@ pub fn with_names_checked(mut parts: Vec<CutStatus>) -> Vec<CutStatus> {
 fn questions(part: &CutStatus) -> BTreeSet<Lookup> {
     let mut all = BTreeSet::new();
     for status in &part.rules {
-        all.extend(status.rule.narrowing.named_peers.iter().map(of_peer).chain(of_user(&status.rule)));
+        all.extend(status.rule.surroundings.named_peers.iter().map(of_peer).chain(of_user(&status.rule)));
     }
     all
 }
@@ -119,7 +116,7 @@ fn misses(rule: &PlannedRule, question: &Lookup, found: &Found) -> bool {
     if of_user(rule).as_ref() == Some(question) {
         return rule.narrowing.process.as_ref().is_some_and(|user| user.id != found.id);
     }
-    let Some(peer) = rule.narrowing.named_peers.iter().find(|peer| of_peer(peer) == *question) else {
+    let Some(peer) = rule.surroundings.named_peers.iter().find(|peer| of_peer(peer) == *question) else {
         return false;
     };
     let is_known = |address: &IpAddr| {

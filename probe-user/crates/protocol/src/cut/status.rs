@@ -193,8 +193,8 @@ impl HookStatus {
         } else {
             named.contains(&self.interface)
         };
-        let leads_out =
-            matches!(self.lapse(), Some(Lapse::Open)) && rule.rule.narrowing.guests.contains(&self.interface);
+        let leads_out = matches!(self.lapse(), Some(Lapse::Open))
+            && rule.rule.surroundings.guests.contains(&self.interface);
         if !(leads_out || holds && rule.rule.is_on(Some(&self.interface))) {
             return false;
         }

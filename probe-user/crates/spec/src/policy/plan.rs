@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Direction, Exceptions, Flows, PlannedRule, PortRange, Protocol, SparedInterfaces};
+use super::{
+    Action, Direction, Exceptions, Flows, PlannedRule, PortRange, Protocol, SparedInterfaces, Surroundings,
+};
 use crate::{cluster::Target, policy::narrow::Narrowing};
 
 /// The exact rules of each node, with addresses instead of names and roles.
@@ -77,6 +79,7 @@ impl PlannedRule {
             close_sockets: false,
             loopback: true,
             interfaces: Vec::new(),
+            surroundings: Surroundings::default(),
         }
     }
 }

@@ -35,6 +35,7 @@ impl Display for PlannedRule {
         // Without `..`, so that no term is forgotten.
         let Self {
             origin: _,
+            surroundings: _,
             direction,
             protocol,
             ports,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Action, Delay, Direction, Exceptions, Flows, Peer, Port, PortRange, Protocol, RejectWith, Role,
-    SparedInterfaces,
+    SparedInterfaces, Surroundings,
     parse::{ReadValue, Term, set_defaults},
 };
 use crate::{
@@ -30,6 +30,8 @@ macro_rules! terms {
             /// first and the topologies after them.
             pub origin: usize,
             $($(#[$meta])* pub $name: $type,)+
+            #[serde(flatten)]
+            pub surroundings: Surroundings,
         }
 
         /// A rule whose terms know where they were written. If one term cannot be read, the others are still checked.
@@ -48,7 +50,11 @@ macro_rules! terms {
 
             /// Returns the rule with its place in the policy, if all its terms could be read.
             pub(super) fn rule(self, origin: usize) -> Result<Rule, Reported> {
-                let terms = Terms { origin, $($name: <$type as Term>::plain(self.$name?.value)),+ };
+                let terms = Terms {
+                    origin,
+                    $($name: <$type as Term>::plain(self.$name?.value),)+
+                    surroundings: Surroundings::default(),
+                };
                 Ok(Rule::new(self.node?.value, terms))
             }
         }
@@ -66,7 +72,11 @@ macro_rules! terms {
                 theirs: Vec<PortRange>,
             ) -> PlannedRule {
                 let resolved = (prefixes, own, theirs);
-                Terms { origin: self.origin, $($name: resolved_or!($name, resolved, self.$name.clone())),+ }
+                Terms {
+                    origin: self.origin,
+                    $($name: resolved_or!($name, resolved, self.$name.clone()),)+
+                    surroundings: Surroundings::default(),
+                }
             }
         }
     };

@@ -54,7 +54,6 @@ impl PlannedRule {
             forwarded: _,
             // That part of a rule has no edge.
             pull_cable: _,
-            ..
         } = &self.narrowing;
         if process.is_some() {
             Some("the rule matches only the packets of some programs, and a probe is netsplit's own")

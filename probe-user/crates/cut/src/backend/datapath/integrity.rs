@@ -122,7 +122,7 @@ impl<'a> Reading<'a> {
                 })
             };
             let mut escapes = links.open(rule, is_known);
-            if !rule.narrowing.guests.is_empty()
+            if !rule.surroundings.guests.is_empty()
                 && let Ok(routes) = routes::routes()
             {
                 links.correct_open(&mut escapes, rule, &routes);

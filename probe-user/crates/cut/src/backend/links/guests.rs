@@ -63,7 +63,7 @@ impl Links {
     ) {
         open.retain(|link| !self.is_guest(link, routes));
         let was_guest = |link: &&Link| {
-            link.is_up && link.kind == Kind::Virtual && rule.narrowing.guests.contains(&link.name)
+            link.is_up && link.kind == Kind::Virtual && rule.surroundings.guests.contains(&link.name)
         };
         let leads_out = |link: &&Link| {
             !self.is_guest(link, routes) && has_gateway(self.get(link.master).unwrap_or(link), routes)

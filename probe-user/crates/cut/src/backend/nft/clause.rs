@@ -141,6 +141,7 @@ fn after_peers(rule: &PlannedRule, hook: Hook) -> String {
         // These match no packets.
         except: _,
         origin: _,
+        surroundings: _,
         delay: _,
         close_sockets: _,
     } = rule;

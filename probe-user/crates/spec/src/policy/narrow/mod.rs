@@ -8,7 +8,6 @@ mod connection;
 mod flap;
 mod forwarded;
 mod length;
-mod named;
 mod nth;
 mod pace;
 mod position;
@@ -25,7 +24,6 @@ pub use connection::{Idle, OnlyOpen, Share};
 pub use flap::Flap;
 pub use forwarded::Forwarded;
 pub use length::LongerThan;
-pub use named::NamedPeer;
 pub use nth::Nth;
 pub use pace::AboveRate;
 pub use position::{FromByte, FromPacket};
@@ -70,15 +68,6 @@ macro_rules! narrowing {
         #[serde(default)]
         pub struct Narrowing {
             $($(#[$doc])* #[serde(skip_serializing_if = "Option::is_none")] pub $field: Option<$kind>,)+
-            /// The peers whose addresses netsplit has looked up. They limit nothing.
-            #[serde(skip_serializing_if = "Vec::is_empty")]
-            pub named_peers: Vec<NamedPeer>,
-            /// The interfaces of the host's containers and virtual machines, which a pulled cable spares.
-            #[serde(skip_serializing_if = "Vec::is_empty")]
-            pub guests: Vec<String>,
-            /// Whether a pulled cable names a host outside the inventory, which can be a router.
-            #[serde(skip_serializing_if = "std::ops::Not::not")]
-            pub may_name_router: bool,
         }
 
         impl Narrowing {
@@ -94,7 +83,7 @@ macro_rules! narrowing {
             pub fn read(table: &Table<'_>) -> Result<Self, Reported> {
                 // Read all keys before returning the first error, so that every problem is reported.
                 $(let $field = table.optional($kind::KEY).map(|value| $kind::read(&value)).transpose();)+
-                Ok(Self { $($field: $field?.filter(Narrow::is_set),)+ ..Self::default() })
+                Ok(Self { $($field: $field?.filter(Narrow::is_set),)+ })
             }
 
             pub fn given(&self) -> Vec<&'static str> {
@@ -117,9 +106,7 @@ macro_rules! narrowing {
                 })+
                 sieve
             }
-        }
 
-        impl Narrowing {
             /// Returns each extra condition in words.
             pub fn phrases(&self) -> Vec<String> {
                 [$(self.$field.as_ref().map(Narrow::phrase)),+].into_iter().flatten().collect()
@@ -187,14 +174,7 @@ impl Narrowing {
     /// Returns the conditions that matter for a packet that the node itself sends or receives.
     #[must_use]
     pub fn of_own_packets(&self) -> Self {
-        Self {
-            forwarded: None,
-            pull_cable: None,
-            named_peers: Vec::new(),
-            may_name_router: false,
-            guests: Vec::new(),
-            ..self.clone()
-        }
+        Self { forwarded: None, pull_cable: None, ..self.clone() }
     }
 
     /// Returns whether the rule matches only the packets that the node itself sends or receives.

@@ -74,7 +74,7 @@ fn plan(on_target: &OnTarget<'_>, peers: Vec<IpNet>, with_rule: &[&Node]) -> Res
     if has_shared_host(targets) {
         shared::fit(&mut planned, rule, target, with_rule, targets, roles)?;
     }
-    planned.narrowing.named_peers = roles.named_peers(&rule.terms, &target.target, targets);
+    planned.surroundings.named_peers = roles.named_peers(&rule.terms, &target.target, targets);
     planned.except = on_target.with_probed_ports()?;
     on_target.add_other_ssh_ports(&mut planned.except);
     planned.except.0.extend(on_target.ways_back()?);
@@ -88,7 +88,7 @@ fn split_into_parts(planned: PlannedRule, on_target: &OnTarget<'_>) -> Result<Ve
     let mut parts = planned.parts(on_target)?;
     for part in &mut parts {
         if part.narrowing.pulls_cable() {
-            part.narrowing.may_name_router =
+            part.surroundings.may_name_router =
                 rule.terms.peers.iter().any(|peer| is_unknown_host(peer, targets));
         }
     }

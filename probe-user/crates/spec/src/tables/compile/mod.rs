@@ -146,6 +146,7 @@ pub fn compile(rules: &[RankedRule<'_>]) -> Result<Tables, CompileError> {
             delay: _,
             close_sockets: _,
             origin: _,
+            surroundings: _,
         } = ranked.rule;
         ruleset.entries[rank] = Entry {
             counter: ranked.counter,

@@ -10,8 +10,8 @@ use super::{ResolveError, Targets, Why, resolve};
 use crate::{
     cluster::{Inventory, Node, Pod, Target},
     policy::{
-        Peer, Plan, Policy, Port, Protocol, Role, Roles, Terms,
-        narrow::{NamedPeer, Process, ProcessBy},
+        NamedPeer, Peer, Plan, Policy, Port, Protocol, Role, Roles, Terms,
+        narrow::{Process, ProcessBy},
     },
     proof::{CutDoubt, DoubtKind},
 };

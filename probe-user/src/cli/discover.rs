@@ -100,9 +100,10 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 
 fn query(args: &Args) -> miette::Result<Query> {
     let system = match &args.system {
-        Some(file) => {
-            Some(DescribedSystem { file: file.clone(), system: load_by(file, SystemFile::load_without_lab)? })
-        }
+        Some(file) => Some(DescribedSystem {
+            file: file.clone(),
+            system: load_by(file, SystemFile::load_without_lab)?.system,
+        }),
         None => None,
     };
     Ok(Query {

@@ -124,8 +124,9 @@ mod tests {
     fn a_second_lab_of_a_system_has_the_variables_of_the_scenario() {
         let text =
             "[system]\nkind = 'commands'\nfailover = '5s'\nenv = { A = '0', B = '0' }\nserver.s.start = 's'";
-        let system = netsplit_spec::system::SystemFile::parse(text, "s.toml").expect("a good file");
-        let system = netsplit_lab::SystemOptions { system, set: vec!["A=1".to_owned()], file: String::new() };
+        let description = netsplit_spec::system::SystemFile::parse(text, "s.toml").expect("a good file");
+        let system =
+            netsplit_lab::SystemOptions { description, set: vec!["A=1".to_owned()], file: String::new() };
         let main = Options { system: Some(system), ..Options::default() };
         let needs = LabNeeds { set: vec!["B=2".to_owned()], ..LabNeeds::default() };
         let side = like(&main, &needs).inventory();

@@ -252,7 +252,7 @@ within = "5s"
 
 /// Returns the nodes of a cluster under Patroni as those of a system that commands describe.
 pub(crate) fn by_commands(cluster: &Inventory, password: &str) -> Inventory {
-    let mut system = SystemFile::parse(BY_COMMANDS, "system.toml").unwrap();
+    let mut system = SystemFile::parse(BY_COMMANDS, "system.toml").unwrap().system;
     system.set(&format!("PGPASSWORD={password}")).unwrap();
     let nodes = cluster.nodes.iter().map(|node| Node::new(&node.name, node.transport.clone(), node.address));
     Inventory { system: Some(system), ..Inventory::new("", Timings::none(), nodes.collect()) }

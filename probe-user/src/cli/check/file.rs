@@ -105,7 +105,7 @@ fn good(kind: FileKind, name: &str, text: &str) -> Result<Good, Rejected> {
             }
         }
         FileKind::System => {
-            let system = SystemFile::parse_for_either(text, name)?;
+            let system = SystemFile::parse_for_either(text, name)?.system;
             let of_file = || Path::new(name).file_stem().unwrap_or_default().to_string_lossy().into_owned();
             Good {
                 kind,

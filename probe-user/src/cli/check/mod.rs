@@ -69,6 +69,6 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 /// Returns the inventory of the lab that `--system` makes.
 fn lab_of(file: &Path) -> miette::Result<Inventory> {
     let system =
-        SystemOptions { system: load_system(file)?, set: Vec::new(), file: file.display().to_string() };
+        SystemOptions { description: load_system(file)?, set: Vec::new(), file: file.display().to_string() };
     Ok(Options { system: Some(system), ..Options::default() }.inventory())
 }

@@ -90,7 +90,7 @@ impl Args {
         let mut needs = Needs::default();
         if let Some(file) = &self.system {
             if !self.hosts {
-                needs.system(&system::load(file)?.packages, &[]);
+                needs.system(&system::load(file)?.system.packages, &[]);
             } else if file.as_os_str() == PACEMAKER {
                 needs.pacemaker_hosts();
             } else {

@@ -8,7 +8,7 @@ use netsplit_lab::{Setting, SystemOptions};
 use netsplit_spec::{
     cluster::lab_setting::{SITES, SITES_ROUND_TRIP},
     document::{LoadError, list_of},
-    system::{System, SystemFile},
+    system::SystemFile,
 };
 
 /// The system of a lab, and its size.
@@ -53,25 +53,25 @@ impl SystemArgs {
             help = "write 3 to 9",
             "the lab of a system cannot have 2 nodes"
         );
-        let mut system = load(file)?;
-        if self.nodes.is_some() && !system.lab_nodes.is_empty() {
+        let mut description = load(file)?;
+        if self.nodes.is_some() && !description.node.is_empty() {
             miette::bail!(
                 help = "change `count` there, and leave `--nodes` out",
                 "{} names its nodes in [[node]]",
                 file.display()
             );
         }
-        system.nodes = self.nodes.or(system.nodes);
+        description.system.nodes = self.nodes.or(description.system.nodes);
         let set = set.iter().map(ToString::to_string).collect();
-        let options = SystemOptions { system, set, file: shell::word(file) };
+        let options = SystemOptions { description, set, file: shell::word(file) };
         options.check().map_err(report)?;
         Ok(Some(options))
     }
 }
 
 /// Reads the file of a system for a lab. If there is no such file, a bare name means a shipped system.
-pub(in crate::cli) fn load(file: &Path) -> miette::Result<System> {
-    if let Some(system) = of_hosts(file) {
+pub(in crate::cli) fn load(file: &Path) -> miette::Result<SystemFile> {
+    if let Some(SystemFile { system, .. }) = of_hosts(file) {
         let name = system.name.unwrap_or_default();
         miette::bail!(
             help = format!(
@@ -85,22 +85,23 @@ pub(in crate::cli) fn load(file: &Path) -> miette::Result<System> {
 }
 
 /// Does the same for `netsplit check`, which makes no lab.
-pub(in crate::cli) fn load_for_check(file: &Path) -> miette::Result<System> {
+pub(in crate::cli) fn load_for_check(file: &Path) -> miette::Result<SystemFile> {
     of_hosts(file).map_or_else(|| load(file), Ok)
 }
 
 /// Returns a shipped system, or a copy of one, whose servers run only on whole hosts.
-fn of_hosts(file: &Path) -> Option<System> {
-    let system = load_by(file, SystemFile::load_without_lab).ok()?;
+fn of_hosts(file: &Path) -> Option<SystemFile> {
+    let description = load_by(file, SystemFile::load_without_lab).ok()?;
+    let system = &description.system;
     let (name, text) = examples::systems().find(|(name, _)| system.name.as_deref() == Some(name))?;
-    let starts = !system.lab_nodes.is_empty() || system.server.values().any(|server| server.start.is_some());
-    (!starts && SystemFile::parse(text, name).is_err()).then_some(system)
+    let starts = !description.node.is_empty() || system.server.values().any(|server| server.start.is_some());
+    (!starts && SystemFile::parse(text, name).is_err()).then_some(description)
 }
 
 pub(in crate::cli) fn load_by(
     file: &Path,
-    read: fn(&Path) -> Result<System, LoadError>,
-) -> miette::Result<System> {
+    read: fn(&Path) -> Result<SystemFile, LoadError>,
+) -> miette::Result<SystemFile> {
     let is_bare = file.extension().is_none() && file.components().count() == 1;
     if !is_bare || (file.exists() && !file.is_dir()) {
         return Ok(read(file)?);
@@ -113,9 +114,9 @@ pub(in crate::cli) fn load_by(
             file.display()
         );
     };
-    let mut system = SystemFile::parse_for_either(text, name)?;
-    system.name.get_or_insert_with(|| name.to_owned());
-    Ok(system)
+    let mut description = SystemFile::parse_for_either(text, name)?;
+    description.system.name.get_or_insert_with(|| name.to_owned());
+    Ok(description)
 }
 
 #[cfg(test)]
@@ -148,7 +149,7 @@ mod tests {
         for file in ["pacemaker", copy].map(Path::new) {
             let help = load(file).expect_err("no lab").help().expect("a fix").to_string();
             assert!(help.starts_with("`netsplit lab hosts --system pacemaker`"), "{help}");
-            assert!(load_for_check(file).expect("a system").fencing);
+            assert!(load_for_check(file).expect("a system").system.fencing);
         }
     }
 }

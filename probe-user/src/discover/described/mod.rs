@@ -253,7 +253,6 @@ impl Machine {
 
 /// Removes what only a lab uses.
 fn without_lab(mut system: System) -> System {
-    system.lab_nodes.clear();
     (system.setup, system.nodes, system.packages, system.witnesses) = (None, None, Vec::new(), Vec::new());
     for spec in system.server.values_mut() {
         (spec.init, spec.start) = (None, None);

@@ -75,8 +75,9 @@ impl FakeHosts {
 
     /// Returns the inventory, and what was not found out.
     fn discover(&self, keys: &str, old: Option<&Inventory>) -> (Inventory, String) {
-        let system =
-            SystemFile::parse_for_either(&format!("[system]\nfailover = '5s'\n{keys}"), "s.toml").unwrap();
+        let system = SystemFile::parse_for_either(&format!("[system]\nfailover = '5s'\n{keys}"), "s.toml")
+            .unwrap()
+            .system;
         let query = Query {
             targets: (0..self.hosts.len()).rev().map(target).map(Named::Target).collect(),
             system: Some(DescribedSystem { file: "s.toml".into(), system }),

@@ -79,7 +79,8 @@ fn make_homes(layout: &Layout, cluster: &Inventory, options: &SystemOptions) -> 
 
 /// Returns how to install the system's packages, if some are missing. Only a failed start asks, because the programs may come from elsewhere.
 fn install(options: &SystemOptions) -> Option<String> {
-    let missing = find::missing_packages(&options.system.packages).filter(|missing| !missing.is_empty())?;
+    let missing =
+        find::missing_packages(&options.description.system.packages).filter(|missing| !missing.is_empty())?;
     let missing = list_of(missing.iter().map(String::as_str), "and");
     Some(format!("this machine lacks {missing}: run `netsplit lab setup --system {}`", options.file))
 }
@@ -106,7 +107,9 @@ impl Startup<'_, '_> {
                 self.started.push((server, node, lab.start(server, &node.name)?));
             }
         }
-        if let Some((setup, first)) = self.options.system.setup.as_ref().zip(lab.cluster.nodes.first()) {
+        if let Some((setup, first)) =
+            self.options.description.system.setup.as_ref().zip(lab.cluster.nodes.first())
+        {
             self.run_to_its_end(
                 ("setup", setup),
                 "setup",

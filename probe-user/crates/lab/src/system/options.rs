@@ -8,13 +8,14 @@ use crate::{
 };
 use netsplit_spec::{
     cluster::{Inventory, LabFacts, Node, Observer, Postgres, Server, Timings, lab_setting},
-    system::System,
+    system::{LabNodes, SystemFile},
 };
 
 /// The system of a lab.
 #[derive(Clone, Debug)]
 pub struct SystemOptions {
-    pub system: System,
+    /// The system, with the nodes, the limits and the clients of its lab.
+    pub description: SystemFile,
     /// Changes to the system's `env`, each as `NAME=VALUE`. The last one for a name counts.
     pub set: Vec<String>,
     /// The file as the user has named it, for the commands that errors propose.
@@ -26,21 +27,26 @@ impl SystemOptions {
 
     /// Returns the options with which the lab of this inventory was made, unless it is Patroni's.
     pub(crate) fn of(inventory: &Inventory) -> Option<Self> {
-        let (mut system, set) =
-            (inventory.system.clone().filter(|_| !inventory.is_pair())?, inventory.lab.as_ref()?.set.clone());
-        if system.nodes.is_none()
-            && (inventory.nodes.len() != usize::from(Self::USUAL_NODES)
-                || inventory.nodes.iter().any(|it| !it.server.is_empty()))
-        {
-            system.lab_nodes = inventory.nodes.iter().map(|node| node.server.clone()).collect();
+        if inventory.is_pair() {
+            return None;
         }
-        (system.lab_accept, system.lab_clients) = (inventory.accept.clone(), inventory.clients.clone());
-        Some(Self { system, set, file: "FILE".to_owned() })
+        let (system, set) = (inventory.system.clone()?, inventory.lab.as_ref()?.set.clone());
+        let has_usual_nodes = inventory.nodes.len() == usize::from(Self::USUAL_NODES)
+            && inventory.nodes.iter().all(|node| node.server.is_empty());
+        let mut node = Vec::new();
+        if system.nodes.is_none() && !has_usual_nodes {
+            node.extend(
+                inventory.nodes.iter().map(|node| LabNodes { count: None, server: node.server.clone() }),
+            );
+        }
+        let description =
+            SystemFile { system, node, accept: inventory.accept.clone(), clients: inventory.clients.clone() };
+        Some(Self { description, set, file: "FILE".to_owned() })
     }
 
     /// Checks that the system has a variable for each setting.
     pub fn check(&self) -> Result<(), LabError> {
-        let mut system = self.system.clone();
+        let mut system = self.description.system.clone();
         self.set
             .iter()
             .try_for_each(|setting| system.set(setting))
@@ -66,7 +72,10 @@ impl SystemOptions {
 
     /// Returns the number of nodes, if the file or the command line says it.
     fn asked_nodes(&self) -> Option<u8> {
-        u8::try_from(self.system.lab_nodes.len()).ok().filter(|count| *count > 0).or(self.system.nodes)
+        u8::try_from(self.description.own_servers().len())
+            .ok()
+            .filter(|count| *count > 0)
+            .or(self.description.system.nodes)
     }
 
     fn sizes(&self) -> Vec<u8> {
@@ -83,7 +92,7 @@ impl SystemOptions {
     }
 
     pub(crate) fn inventory(&self, layout: &Layout) -> Inventory {
-        let mut system = self.system.clone();
+        let mut system = self.description.system.clone();
         for setting in &self.set {
             // `check` reports an unknown name before a lab is made.
             let _ = system.set(setting);
@@ -91,7 +100,7 @@ impl SystemOptions {
         for value in system.env.values_mut() {
             *value = netsplit_setup::with_postgres_version(value);
         }
-        let mut own_servers = std::mem::take(&mut system.lab_nodes).into_iter();
+        let mut own_servers = self.description.own_servers().into_iter();
         let has_postgres = system.profile().knows(Server::Postgres);
         let port = system.ports.iter().find(|(name, _)| name.as_str() == Server::Postgres.word());
         let nodes = self.nodes().map(|machine| {
@@ -115,8 +124,8 @@ impl SystemOptions {
                 database: "postgres".to_owned(),
             }),
             lab: Some(LabFacts::of_system(layout.name().to_string(), self.set.clone())),
-            accept: std::mem::take(&mut system.lab_accept),
-            clients: std::mem::take(&mut system.lab_clients),
+            accept: self.description.accept.clone(),
+            clients: self.description.clients.clone(),
             system: Some(system),
             ..Inventory::new("", Timings::none(), nodes)
         }
@@ -129,12 +138,11 @@ mod tests {
 
     use super::*;
     use crate::LabName;
-    use netsplit_spec::system::SystemFile;
 
     fn options(keys: &str, set: &[&str]) -> SystemOptions {
         let text = format!("[system]\nfailover = '5s'\n{keys}\n[system.server.a]\nstart = 'a'");
-        let system = SystemFile::parse(&text, "s.toml").expect("a good file");
-        SystemOptions { system, set: set.iter().map(ToString::to_string).collect(), file: String::new() }
+        let description = SystemFile::parse(&text, "s.toml").expect("a good file");
+        SystemOptions { description, set: set.iter().map(ToString::to_string).collect(), file: String::new() }
     }
 
     #[test]
@@ -167,7 +175,7 @@ mod tests {
         let text = "[system]\nkind = 'commands'\nfailover = '5s'\n[[node]]\nserver.judge.start = 'j'\n\
             [[node]]\ncount = 3\nserver.a = { start = 'a', after = 'b' }\nserver.b.start = 'b'";
         let asked = SystemOptions {
-            system: SystemFile::parse(text, "s.toml").unwrap(),
+            description: SystemFile::parse(text, "s.toml").unwrap(),
             ..options("kind = 'commands'", &[])
         };
         let layout = Layout::of(&LabName::default());
@@ -189,7 +197,7 @@ mod tests {
         let text = include_str!("../../../../../policies/systems/etcd.toml").to_owned()
             + "[accept]\noutage = '9s'\n[[clients]]\nname = 'reports'\ndoes = 'read'\nfrom = 'n3'";
         let options = SystemOptions {
-            system: SystemFile::parse(&text, "s.toml").unwrap(),
+            description: SystemFile::parse(&text, "s.toml").unwrap(),
             set: Vec::new(),
             file: String::new(),
         };

@@ -6,7 +6,7 @@ use super::{Secrets, command::labels_a_secret};
 use crate::{
     application::Application,
     cluster::Inventory,
-    system::{ServerSpec, System},
+    system::{ServerSpec, System, SystemFile},
 };
 
 /// The keys of a scenario with a text that it looks for.
@@ -79,11 +79,12 @@ impl Secrets {
         for script in of_clients.chain([ready, fenced, links, warnings, setup].into_iter().flatten()) {
             self.add_script(script);
         }
-        for server in
-            system.lab_nodes.iter().flat_map(|servers| servers.values()).chain(system.server.values())
-        {
-            self.add_server(server);
-        }
+        system.server.values().for_each(|server| self.add_server(server));
+    }
+
+    pub(crate) fn add_system_file(&mut self, file: &SystemFile) {
+        self.add_system(&file.system);
+        file.node.iter().flat_map(|nodes| nodes.server.values()).for_each(|server| self.add_server(server));
     }
 
     fn add_server(&mut self, server: &ServerSpec) {

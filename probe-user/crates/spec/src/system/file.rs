@@ -53,54 +53,49 @@ pub struct LabNodes {
 
 impl SystemFile {
     /// Reads a file for a lab. A system without a name gets that of the file. From then on, this process masks the system's secrets.
-    pub fn load(path: &Path) -> Result<System, LoadError> {
+    pub fn load(path: &Path) -> Result<Self, LoadError> {
         Self::load_by(path, Self::parse)
     }
 
     /// Does the same for a cluster that exists, whose servers need no `start`.
-    pub fn load_without_lab(path: &Path) -> Result<System, LoadError> {
+    pub fn load_without_lab(path: &Path) -> Result<Self, LoadError> {
         Self::load_by(path, |text, name| Self::parse_by(text, name, |file, report| file.system.check(report)))
     }
 
     /// Reads a text as one for a lab if it says how to start a server, and else as one for a cluster that exists.
-    pub fn parse_for_either(text: &str, name: &str) -> Result<System, Rejected> {
+    pub fn parse_for_either(text: &str, name: &str) -> Result<Self, Rejected> {
         Self::parse_by(text, name, |file, report| {
             let starts = file.system.server.values().any(|it| it.start.is_some() || it.init.is_some());
             if starts || !file.node.is_empty() { file.check(report) } else { file.system.check(report) }
         })
     }
 
-    fn load_by(path: &Path, parse: fn(&str, &str) -> Result<System, Rejected>) -> Result<System, LoadError> {
-        let mut system = parse(&document::load(path)?, &path.display().to_string())?;
-        system
+    fn load_by(path: &Path, parse: fn(&str, &str) -> Result<Self, Rejected>) -> Result<Self, LoadError> {
+        let mut file = parse(&document::load(path)?, &path.display().to_string())?;
+        file.system
             .name
             .get_or_insert_with(|| path.file_stem().unwrap_or_default().to_string_lossy().into_owned());
-        system.is_from(path);
-        KNOWN.learn(|secrets| secrets.add_system(&system));
-        Ok(system)
+        file.system.is_from(path);
+        KNOWN.learn(|secrets| secrets.add_system_file(&file));
+        Ok(file)
     }
 
     /// Reads a text. `name` is its name in errors.
-    pub fn parse(text: &str, name: &str) -> Result<System, Rejected> {
+    pub fn parse(text: &str, name: &str) -> Result<Self, Rejected> {
         Self::parse_by(text, name, Self::check)
     }
 
-    fn parse_by(text: &str, name: &str, check: fn(&Self, Report<'_>)) -> Result<System, Rejected> {
+    fn parse_by(text: &str, name: &str, check: fn(&Self, Report<'_>)) -> Result<Self, Rejected> {
         let file = document::deserialize(name, text, |file: &Self, problems| {
             let file = Self { system: file.system.clone().with_psql(), ..file.clone() };
             check(&file, &|message, help, value| problems.report_near(text, value, message, help));
         })
         .map_err(|problems| document::FileKind::System.explain(name, text, problems))?;
-        Ok(System {
-            lab_nodes: file.own_servers(),
-            lab_accept: file.accept,
-            lab_clients: file.clients,
-            ..file.system.with_psql()
-        })
+        Ok(Self { system: file.system.with_psql(), ..file })
     }
 
     /// Returns the own servers of each node that `[[node]]` describes.
-    fn own_servers(&self) -> Vec<BTreeMap<Word, ServerSpec>> {
+    pub fn own_servers(&self) -> Vec<BTreeMap<Word, ServerSpec>> {
         self.node
             .iter()
             .flat_map(|kind| repeat_n(kind.server.clone(), kind.count.unwrap_or(1).into()))

@@ -12,8 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{DeclaredKind, ServerSpec, SystemKind, Word};
 use crate::{
-    accept::Accept,
-    clients::DeclaredClient,
     cluster::Inventory,
     document::{Patience, Scalar, time_span},
 };
@@ -118,15 +116,6 @@ pub struct System {
     /// The servers on each node, by the names that `stop`, `start`, `kill` and `pause` use.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub server: BTreeMap<Word, ServerSpec>,
-    /// The own servers of each node of a lab, from the tables `[[node]]` of a [`SystemFile`](super::SystemFile).
-    #[serde(skip)]
-    pub lab_nodes: Vec<BTreeMap<Word, ServerSpec>>,
-    /// The table `[accept]` of that file.
-    #[serde(skip)]
-    pub lab_accept: Accept,
-    /// The tables `[[clients]]` of that file.
-    #[serde(skip)]
-    pub lab_clients: Vec<DeclaredClient>,
 }
 
 /// What a record says of a system that Patroni does not manage. It has no commands, because they can contain passwords.
@@ -231,9 +220,6 @@ impl System {
             driver_dir: None,
             file_dir: None,
             setup: None,
-            lab_nodes: Vec::new(),
-            lab_accept: Accept::default(),
-            lab_clients: Vec::new(),
             role: None,
             role_query: None,
             write: None,

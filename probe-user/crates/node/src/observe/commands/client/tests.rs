@@ -115,8 +115,7 @@ async fn a_client_begins_with_the_node_that_its_connect_names() {
     let ((reporter, events), mut cluster) =
         (fakes::reporter(), fakes::system("write = 'test -z \"$NETSPLIT_CONNECT\"'"));
     let file = "[system]\nkind = 'commands'\nfailover = '5s'\n[[clients]]\nname = 'shop'\ntimeout = '1m'\nconnect = 'first-node=b'";
-    cluster.clients =
-        netsplit_spec::system::SystemFile::parse_for_either(file, "s.toml").unwrap().lab_clients;
+    cluster.clients = netsplit_spec::system::SystemFile::parse_for_either(file, "s.toml").unwrap().clients;
     let order = cluster.clients_of_run(&Roles::default()).unwrap().pop().unwrap();
     let mut client =
         CommandClient::new(&order, (RunNumber::random(), 0), &reporter, &cluster, &SharedRoles::default())

@@ -38,7 +38,7 @@ pub use resolve::AddressSurvey;
 pub use resolve::{Found, Lookup, ResolveError, Targets, Way, resolve, resolve_asking, too_large};
 pub use role::{Namer, Role, Roles};
 pub use show::{PrintedPlan, rule_in_words};
-pub use surroundings::{NamedPeer, Surroundings};
+pub use surroundings::{NamedPeer, RuleSurroundings};
 pub use terms::{PlannedRule, Rule, Terms};
 pub use topology::{Member, Shape, ShapeKind, Topology};
 pub(crate) use written::{CLIENT_PORTS, names_ports};

@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Action, Direction, Exceptions, Flows, PlannedRule, PortRange, Protocol, SparedInterfaces, Surroundings,
+    Action, Direction, Exceptions, Flows, PlannedRule, PortRange, Protocol, RuleSurroundings,
+    SparedInterfaces,
 };
 use crate::{cluster::Target, policy::narrow::Narrowing};
 
@@ -79,7 +80,7 @@ impl PlannedRule {
             close_sockets: false,
             loopback: true,
             interfaces: Vec::new(),
-            surroundings: Surroundings::default(),
+            surroundings: RuleSurroundings::default(),
         }
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// What the resolver and the backends have noted for a rule of a plan. A rule of a policy has nothing here.
 #[derive(Clone, Debug, Default, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Surroundings {
+pub struct RuleSurroundings {
     /// The peers whose addresses netsplit has looked up. They limit nothing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub named_peers: Vec<NamedPeer>,

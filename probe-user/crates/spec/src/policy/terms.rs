@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     Action, Delay, Direction, Exceptions, Flows, Peer, Port, PortRange, Protocol, RejectWith, Role,
-    SparedInterfaces, Surroundings,
+    RuleSurroundings, SparedInterfaces,
     parse::{ReadValue, Term, set_defaults},
 };
 use crate::{
@@ -31,7 +31,7 @@ macro_rules! terms {
             pub origin: usize,
             $($(#[$meta])* pub $name: $type,)+
             #[serde(flatten)]
-            pub surroundings: Surroundings,
+            pub surroundings: RuleSurroundings,
         }
 
         /// A rule whose terms know where they were written. If one term cannot be read, the others are still checked.
@@ -53,7 +53,7 @@ macro_rules! terms {
                 let terms = Terms {
                     origin,
                     $($name: <$type as Term>::plain(self.$name?.value),)+
-                    surroundings: Surroundings::default(),
+                    surroundings: RuleSurroundings::default(),
                 };
                 Ok(Rule::new(self.node?.value, terms))
             }
@@ -75,7 +75,7 @@ macro_rules! terms {
                 Terms {
                     origin: self.origin,
                     $($name: resolved_or!($name, resolved, self.$name.clone()),)+
-                    surroundings: Surroundings::default(),
+                    surroundings: RuleSurroundings::default(),
                 }
             }
         }

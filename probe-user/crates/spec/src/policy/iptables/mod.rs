@@ -13,7 +13,8 @@ mod tests;
 mod values;
 
 use super::{
-    Direction, Exception, Flows, Peer, Policy, Protocol, Role, Rule, SparedInterfaces, Terms,
+    Direction, Exception, Flows, Peer, Policy, Protocol, Role, Rule, RuleSurroundings, SparedInterfaces,
+    Terms,
     except::{Accepted, EVERY_INTERFACE},
     narrow::Forwarded,
     parse::{Wrong, without_covered},
@@ -171,6 +172,7 @@ fn rule(packets: Exception, target: Target, close_sockets: bool) -> Rule {
         loopback,
         interfaces,
         spared_interfaces: SparedInterfaces::default(),
+        surroundings: RuleSurroundings::default(),
     };
     Rule::new(Role::Local, terms)
 }

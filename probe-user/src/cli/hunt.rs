@@ -22,7 +22,7 @@ use netsplit_report::hunt::{closing, details, warned, write};
 use netsplit_run::{
     crew::{ClusterPool, about},
     folder::ResultKind,
-    hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, Trial, finds},
+    hunt::{self, HuntListener, HuntNotice, HuntResult, HuntSettings, HuntTrial, finds, kind_in_words},
 };
 use netsplit_spec::cluster::Inventory;
 
@@ -166,7 +166,8 @@ impl HuntListener for HuntProgress {
                 }
                 let under_way = all.iter().filter(|trial| trial.outcome.is_none() && trial.error.is_none());
                 let now = listed(under_way.map(|trial| trial.recipe.in_words()), " | ");
-                let worst = finds(all).first().map(|found| format!("worst: {}; ", found.harm.kind));
+                let worst =
+                    finds(all).first().map(|found| format!("worst: {}; ", kind_in_words(found.harm.kind)));
                 self.output.message(&format!("{} left; {}{now}", about(left), worst.unwrap_or_default()));
             }
         }
@@ -174,10 +175,12 @@ impl HuntListener for HuntProgress {
 }
 
 /// Describes what came of a run; `None` while it is under way.
-fn result_of(trial: &Trial) -> Option<String> {
+fn result_of(trial: &HuntTrial) -> Option<String> {
     let Some(outcome) = &trial.outcome else { return Some(format!("unknown: {}", trial.error.as_ref()?)) };
     Some(match &outcome.harm {
-        Some(harm) => format!("{} ({})", harm.kind.to_string().to_uppercase(), in_a_line(&outcome.figures)),
+        Some(harm) => {
+            format!("{} ({})", kind_in_words(harm.kind).to_uppercase(), in_a_line(&outcome.figures))
+        }
         None => "no harm".to_owned(),
     })
 }

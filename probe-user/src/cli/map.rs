@@ -31,8 +31,9 @@ use netsplit_run::{
     folder::ResultKind,
     map::{
         self, LeaderLoss, MapError, MapFinding, MapListener, MapNotice, MapPool, MapResult, MapSettings,
-        Shape, Tier, Times, action_name,
+        Shape, Tier, action_name,
     },
+    policy_run::RunTimes,
 };
 use netsplit_setup::priority::Raised;
 
@@ -147,7 +148,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
         tiers: args.tiers.iter().copied().map(Tier::from).collect(),
         labs: count,
         // The cluster's own settings can differ from those in its inventory.
-        times: Times::of(labs[0].main().unwrap_or(&cluster), args.hold),
+        times: RunTimes::of(labs[0].main().unwrap_or(&cluster), args.hold),
         leader_loss: Some(if is_lab { LeaderLoss::PowerOff } else { LeaderLoss::Isolation }),
     };
     let _priority = if is_lab { Raised::for_labs() } else { None };

@@ -2,13 +2,14 @@
 
 use std::{fs, path::Path};
 
-use netsplit_run::map::{MapHarm, MapResult, Tier};
+use netsplit_run::map::{CutHarm, MapResult, Tier};
 use netsplit_scenario::Scenario;
 
 use crate::{
     fixture::{Name, result, write},
     harness::{CommandOutput, netsplit_command, output_of},
 };
+use netsplit_history::Harm;
 
 fn map(name: &Name, system: &Path, more: &[&str]) -> CommandOutput {
     output_of(netsplit_command().args(["map", "--name", name.0.as_str(), "--system"]).arg(system).args(more))
@@ -101,7 +102,7 @@ fn the_links_of_etcd_strand_a_follower_and_lose_nothing() {
     let expected = [
         ("leader ✂ the other machines", Some(&[][..])),
         ("follower ✂ the other machines", Some(&[])),
-        ("leader ✂ follower", Some(&[MapHarm::Stranded])),
+        ("leader ✂ follower", Some(&[CutHarm::new(Harm::PartialOutage)])),
         ("follower ✂ other follower", Some(&[])),
     ];
     assert_eq!(cells, expected.map(|(title, harm)| (title.to_owned(), harm)), "{output:?}");

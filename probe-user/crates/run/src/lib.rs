@@ -6,6 +6,7 @@ pub mod against;
 pub mod compare;
 pub mod crew;
 pub mod folder;
+mod harm_words;
 pub mod hunt;
 pub mod journal;
 #[cfg(any(test, feature = "made-up"))]
@@ -13,6 +14,7 @@ pub mod made_up;
 pub mod map;
 pub mod migration;
 mod patroni;
+pub mod policy_run;
 #[cfg(test)]
 mod purity;
 pub mod rebuild;

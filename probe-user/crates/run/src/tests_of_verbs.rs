@@ -1,13 +1,14 @@
 //! All verbs agree on a run.
 
+use crate::policy_run::RunTimes;
 use crate::{
     against::{Side, changes},
-    hunt::{HarmKind, TrialOutcome},
+    hunt::TrialOutcome,
     made_up::system,
-    map::{Outcome, Times},
+    map::MapOutcome,
 };
 use netsplit_check::verdict::{RunResult, RunVerdict};
-use netsplit_history::{Accepted, Figure, FigureKind};
+use netsplit_history::{Accepted, Figure, FigureKind, Harm};
 use netsplit_protocol::events::{CutLinks, Event, Hosts, LeftBehind, NeededPath, PathUse, Source};
 use netsplit_scenario::Scenario;
 use netsplit_spec::{
@@ -40,8 +41,8 @@ fn hunted(run: &RunResult) -> Result<TrialOutcome, String> {
     TrialOutcome::of(run.clone(), &events(), &system::cluster())
 }
 
-fn mapped(run: &RunResult, cluster: &Inventory) -> Outcome {
-    Outcome::of(run.clone(), cluster, Times::of(cluster, None), None)
+fn mapped(run: &RunResult, cluster: &Inventory) -> MapOutcome {
+    MapOutcome::of(run.clone(), cluster, RunTimes::of(cluster, None), None)
 }
 
 #[track_caller]
@@ -52,8 +53,8 @@ fn assert_all_verbs_say(expected: Accepted, run: &RunResult) {
         Err(_) => Accepted::Unknown,
     };
     let map = match mapped(run, &system::cluster()) {
-        Outcome { doubt: Some(_), .. } => Accepted::Unknown,
-        Outcome { is_accepted: false, harm, .. } if !harm.is_empty() => Accepted::No,
+        MapOutcome { doubt: Some(_), .. } => Accepted::Unknown,
+        MapOutcome { is_accepted: false, harm, .. } if !harm.is_empty() => Accepted::No,
         _ => Accepted::Yes,
     };
     let [new, old] = [run.clone(), calm()].map(|run| Side::of_result(run, &events()));
@@ -89,7 +90,7 @@ fn a_run_without_a_verdict_shows_only_damage() {
         let broken = |kind| RunResult { verdict, ..with(kind, Some(50.0), Some(1.0)) };
         assert_all_verbs_say(Accepted::Unknown, &broken(FigureKind::Outage));
         assert_all_verbs_say(Accepted::No, &broken(FigureKind::StoredTwice));
-        assert_eq!(hunted(&broken(FigureKind::TwoHolders)).unwrap().harm.unwrap().kind, HarmKind::SplitBrain);
+        assert_eq!(hunted(&broken(FigureKind::TwoHolders)).unwrap().harm.unwrap().kind, Harm::SplitBrain);
     }
 }
 

@@ -5,6 +5,7 @@
 mod act;
 mod briefing;
 mod conflict;
+pub mod draft;
 mod expectation;
 mod expression;
 mod lexer;

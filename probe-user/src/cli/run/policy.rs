@@ -9,7 +9,7 @@ use crate::{
     cli::apply::span,
 };
 use netsplit_base::shell;
-use netsplit_run::map::{LeaderEvent, PolicyRun};
+use netsplit_run::policy_run::{LeaderEvent, PolicyRun};
 use netsplit_spec::{
     cluster::Inventory,
     policy::{self, Policy, Role},
@@ -112,7 +112,7 @@ impl PolicyArgs {
             leader: leader.as_deref(),
         };
         if let Some(length) = self.survive {
-            return Ok(run.survival(length));
+            return Ok(run.survival(length).text());
         }
         let needed = run.after_the_event();
         ensure!(
@@ -121,6 +121,6 @@ impl PolicyArgs {
             "the cut is too short for `--then`: it must still hold for {} s after that event, the time for a failover",
             needed.as_secs()
         );
-        Ok(run.scenario())
+        Ok(run.scenario().text())
     }
 }

@@ -8,7 +8,7 @@ use crate::{
 use netsplit_protocol::agent::{Ability, Agent, CheckResult, Request, Slots, TO_THE_END};
 use netsplit_scenario::{PreparedScenario, Step};
 use netsplit_spec::{
-    accept::{ANY, Accept, Limit},
+    accept::{Accept, Limit},
     cluster::Inventory,
     document::in_a_row,
 };
@@ -73,8 +73,8 @@ fn refuse(failovers: &[Failover], cluster: &Inventory, agent: Option<&dyn Agent>
             let why =
                 format!("{name} can lose a logical slot, and netsplit could ask no PostgreSQL for its slots");
             let fix = format!(
-                "`netsplit doctor --cluster FILE` says which login is missing. To run without this check, write `{}` and a `because` into [accept]",
-                Limit::LOST_SLOTS.line(ANY)
+                "`netsplit doctor --cluster FILE` says which login is missing. To run without this check, write `{} = \"any\"` and a `because` into [accept]",
+                Limit::LOST_SLOTS.key
             );
             return Err(no_run(cluster, &why, Some(fix)));
         }
@@ -86,8 +86,8 @@ fn refuse(failovers: &[Failover], cluster: &Inventory, agent: Option<&dyn Agent>
                 listed(at_risk, "; ")
             );
             let fix = format!(
-                "{KEEP}. To accept the loss, write `{}` and a `because` into [accept] of the inventory, the suite or the scenario",
-                Limit::LOST_SLOTS.line(count)
+                "{KEEP}. To accept the loss, write `{} = {count}` and a `because` into [accept] of the inventory, the suite or the scenario",
+                Limit::LOST_SLOTS.key
             );
             return Err(no_run(cluster, &why, Some(fix)));
         }

@@ -32,19 +32,16 @@ use netsplit_run::{
     compare,
     folder::{CONFIRMATION, ResultKind},
     journal::{self, Journal},
-    migration::{of_stored_tuning, revision_of_comparisons},
+    migration::{gaps_of_tuning, is_same_tuning, of_stored_tuning, revision_of_tuning},
     rebuild::{FIRST_RESULT, RESULT},
     tune::{
-        Entry, JOURNAL, Question,
+        JOURNAL, TuningJournalEntry, TuningQuestion,
         faults::{confirmation, outcomes},
         model::{Bounds, Candidate, Goal},
-        search::Search,
+        search::TuningSearch,
     },
 };
-use netsplit_spec::{
-    accept::CountLimit,
-    cluster::{Inventory, LabFacts, lab_setting},
-};
+use netsplit_spec::{accept::CountLimit, cluster::Inventory};
 use rounds::Rounds;
 
 const MOST_LABS: u32 = 16;
@@ -134,7 +131,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let directory = directory(args.out.as_deref(), "tune");
     let _lock = lock(&directory)?;
     let (mut journal, mut search) = begin(&directory, question, &mut options)?;
-    journal.append(Entry::Revision(Revision::CURRENT))?;
+    journal.append(TuningJournalEntry::Revision(Revision::CURRENT))?;
     let interrupt = Interrupt::catch().into_diagnostic()?;
     let stop = || interrupt.came() || began.elapsed() > args.time;
     let labs = args.labs.map_or((12 / options.inventory().nodes.len()).clamp(2, 4), |it| it as usize);
@@ -151,9 +148,9 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     ended.map(|()| if interrupt.came() { ExitCode::Interrupted } else { code })
 }
 
-fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Result<Question> {
+fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Result<TuningQuestion> {
     let lab = options.inventory();
-    let of_lab = Question {
+    let of_lab = TuningQuestion {
         goal: Goal { outage_s: args.outage, survive_s: args.survive, no_lost_writes: args.no_lost_writes },
         today: Candidate::of(&lab),
         lab: lab.lab.ok_or_else(|| miette!("the lab copy is no lab"))?,
@@ -176,7 +173,7 @@ fn question(args: &Args, twin: Option<&Twin>, options: &Options) -> miette::Resu
         lacks.push(format!("the cluster's own values where `--set` says {}", listed(&args.set, " ")));
     }
     let no_lost_writes = args.no_lost_writes || real.accept.lost_writes == Some(CountLimit::AtMost(0));
-    Ok(Question {
+    Ok(TuningQuestion {
         goal: Goal { no_lost_writes, ..of_lab.goal },
         cluster: real.name().to_owned(),
         edit_config: edit_config_command(real),
@@ -219,13 +216,13 @@ fn lock(directory: &Path) -> miette::Result<File> {
 /// Begins a tuning, or goes on with the one in the directory. That keeps its twin, because round trips differ each time.
 fn begin(
     directory: &Path,
-    question: Question,
+    question: TuningQuestion,
     twin: &mut Options,
-) -> miette::Result<(Journal<Entry>, Search)> {
+) -> miette::Result<(Journal<TuningJournalEntry>, TuningSearch)> {
     if !directory.join(JOURNAL).exists() {
         let mut journal = Journal::create(directory, JOURNAL)?;
-        journal.append(Entry::Begun(Box::new(question.clone())))?;
-        return Ok((journal, Search { question, measured: Vec::new() }));
+        journal.append(TuningJournalEntry::Begun(Box::new(question.clone())))?;
+        return Ok((journal, TuningSearch { question, measured: Vec::new() }));
     }
     let (entries, search) = read(directory)?;
     let stored = &search.question.lab;
@@ -234,48 +231,30 @@ fn begin(
     for number in 1..=MOST_LABS {
         Lab::remove(&twin.numbered(number).name).map_err(report)?;
     }
-    let essence = |it: &Question| {
-        let mut set = it.lab.set.clone();
-        set.retain(|setting| !setting.starts_with(lab_setting::ROUND_TRIP));
-        // The twin of an earlier release lacks etcd's timeouts.
-        if !search.question.leaders_together {
-            set.retain(|setting| !setting.starts_with("etcd."));
-        }
-        (
-            it.goal,
-            // The model of an earlier release can have other constants.
-            Candidate { fixed_s: 0.0, election: None, ..it.today },
-            it.watchdog,
-            it.edit_config.clone(),
-            it.given.clone(),
-            LabFacts { name: String::new(), set, ..it.lab.clone() },
-        )
-    };
     miette::ensure!(
-        essence(&search.question) == essence(&question),
+        is_same_tuning(&search.question, &question),
         help = "name another directory with `--out`",
         "the tuning in {} has other goals, another cluster or other settings",
         directory.display()
     );
-    if question.leaders_together && !search.question.leaders_together {
-        say(
-            "warning: this tuning goes on without etcd's timeouts, and its faults can miss etcd's leader; a new tuning has neither gap",
-        );
+    if let Some(gaps) = gaps_of_tuning(&search.question, &question) {
+        say(&format!("warning: {gaps}"));
     }
     say(&format!("going on after {} runs", search.measured.iter().map(|it| it.runs.len()).sum::<usize>()));
     Ok((Journal::reopen(directory, JOURNAL, entries)?, search))
 }
 
 /// Reads a tuning, and judges its runs again.
-fn read(directory: &Path) -> miette::Result<(Vec<Entry>, Search)> {
-    let entries = journal::read(&directory.join(JOURNAL), |first| matches!(first, Entry::Begun(_)))?;
-    let Entry::Begun(question) = entries[0].clone() else {
+fn read(directory: &Path) -> miette::Result<(Vec<TuningJournalEntry>, TuningSearch)> {
+    let entries =
+        journal::read(&directory.join(JOURNAL), |first| matches!(first, TuningJournalEntry::Begun(_)))?;
+    let TuningJournalEntry::Begun(question) = entries[0].clone() else {
         unreachable!("`read` has checked the first line")
     };
-    let mut search = Search { question: *question, measured: Vec::new() };
+    let mut search = TuningSearch { question: *question, measured: Vec::new() };
     for entry in &entries {
         // netsplit can have been killed before the comparison wrote anything.
-        if let Entry::Comparison { directory: name, settings } = entry
+        if let TuningJournalEntry::Comparison { directory: name, settings } = entry
             && fs::metadata(directory.join(name).join(compare::JOURNAL)).is_ok_and(|it| it.len() > 0)
         {
             search.add(*settings, outcomes(&netsplit_report::compare::rebuild(&directory.join(name))?));
@@ -292,28 +271,14 @@ pub(super) fn show_again(directory: &Path, format: Format, verbose: bool) -> mie
     let answer = answer_in(directory, &search);
     write_and_show(&answer, directory, format, verbose)?;
     let stored = of_stored_tuning(
-        last_revision(directory, &entries),
+        revision_of_tuning(directory, &entries),
         answer.state == State::Found,
         answer.consequence(),
     );
     Ok(ExitCode::of_findings([stored]))
 }
 
-/// Returns the revision of the command that last worked on a tuning.
-fn last_revision(directory: &Path, entries: &[Entry]) -> u32 {
-    let mut written = None;
-    let mut comparisons = Vec::new();
-    for entry in entries {
-        match entry {
-            Entry::Revision(revision) => written = Some(revision.number),
-            Entry::Comparison { directory: name, .. } => comparisons.push(directory.join(name)),
-            Entry::Begun(_) => {}
-        }
-    }
-    written.unwrap_or_else(|| revision_of_comparisons(&comparisons))
-}
-
-fn answer_in(directory: &Path, search: &Search) -> Answer {
+fn answer_in(directory: &Path, search: &TuningSearch) -> Answer {
     Answer::of(search).confirmed_by(&shell::word(directory.join(CONFIRMATION)))
 }
 
@@ -334,7 +299,7 @@ fn write_and_show(
         let path = directory.join(CONFIRMATION);
         // The user may have adapted the file.
         if answer.confirm.is_some() && !path.exists() {
-            let Question { goal, leaders_together, ssh_ports, .. } = &answer.question;
+            let TuningQuestion { goal, leaders_together, ssh_ports, .. } = &answer.question;
             let written = Owner::caller().write(&path, confirmation(goal, *leaders_together, ssh_ports));
             written.map_err(|why| miette!("{} cannot be written: {why}", path.display()))?;
         }

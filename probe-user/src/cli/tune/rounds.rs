@@ -17,10 +17,10 @@ use netsplit_run::{
     journal::Journal,
     runner::{Cutting, Logs},
     tune::{
-        Entry, Question,
-        faults::{Case, outcomes},
+        TuningJournalEntry, TuningQuestion,
+        faults::{TuningCase, outcomes},
         model::{Candidate, real},
-        search::{Next, Search},
+        search::{Next, TuningSearch},
     },
 };
 
@@ -38,7 +38,7 @@ pub(super) struct Rounds<'r> {
 /// One comparison of a round.
 struct Share {
     settings: Candidate,
-    cases: Vec<Case>,
+    cases: Vec<TuningCase>,
     folder: String,
     /// The numbers of its labs.
     labs: Vec<u32>,
@@ -46,7 +46,11 @@ struct Share {
 
 impl Rounds<'_> {
     /// Measures until the search has ended, or `stop` says so.
-    pub(super) fn run(&self, search: &mut Search, journal: &mut Journal<Entry>) -> miette::Result<()> {
+    pub(super) fn run(
+        &self,
+        search: &mut TuningSearch,
+        journal: &mut Journal<TuningJournalEntry>,
+    ) -> miette::Result<()> {
         let mut in_vain = 0;
         while let Next::Measure(mut wanted) = search.next()
             && !(self.stop)()
@@ -60,9 +64,10 @@ impl Rounds<'_> {
             let mut shares = Vec::new();
             for (settings, cases) in wanted {
                 let timings = settings.timings;
-                let earlier = journal.entries().iter().filter(|it| matches!(it, Entry::Comparison { .. }));
+                let earlier =
+                    journal.entries().iter().filter(|it| matches!(it, TuningJournalEntry::Comparison { .. }));
                 let folder = format!("{:02}-ttl{}", earlier.count() + 1, timings.ttl);
-                journal.append(Entry::Comparison { directory: folder.clone(), settings })?;
+                journal.append(TuningJournalEntry::Comparison { directory: folder.clone(), settings })?;
                 shares.push(Share { settings, cases, folder, labs: Vec::new() });
             }
             for number in (1..).take(self.labs) {
@@ -97,7 +102,7 @@ impl Rounds<'_> {
 
     fn compare(
         &self,
-        question: &Question,
+        question: &TuningQuestion,
         share: &Share,
         output: &ProgressOutput,
     ) -> miette::Result<Comparison> {
@@ -115,7 +120,7 @@ impl Rounds<'_> {
             scenario: "tuning".to_owned(),
             title: format!("Faults of the primary, with the settings: {name}"),
             description: None,
-            factors: Case::factors(),
+            factors: TuningCase::factors(),
             cells: variants.iter().map(|it| it.levels.clone()).collect(),
             repeat: 1,
             seed: fastrand::u32(..).into(),

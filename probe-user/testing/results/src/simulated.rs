@@ -4,10 +4,7 @@ use std::{fs, path::Path};
 
 use netsplit_check::verdict::RunResult;
 use netsplit_report::{Paint, terminal};
-use netsplit_run::{
-    hunt::TrialOutcome,
-    map::{Outcome, Times},
-};
+use netsplit_run::{hunt::TrialOutcome, map::MapOutcome, policy_run::RunTimes};
 use netsplit_simulator::{Case, Run, simulate};
 use serde_json::{Value, json};
 
@@ -25,7 +22,7 @@ pub(crate) fn write(seed: u64, out: &Path) -> Result<(), Failure> {
     let results = json!({
         "run": result,
         "hunt": TrialOutcome::of(result.clone(), &events, &inventory),
-        "map": Outcome::of(result.clone(), &inventory, Times::of(&inventory, None), None),
+        "map": MapOutcome::of(result.clone(), &inventory, RunTimes::of(&inventory, None), None),
     });
     fs::create_dir_all(out)?;
     let text = format!("{}\n{results:#}\n", terminal(&result, Paint::Plain));

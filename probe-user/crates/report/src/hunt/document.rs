@@ -13,6 +13,7 @@ use crate::{
     page::{Chart, Panel, chart},
     verdict::warnings_in_words,
 };
+use netsplit_run::migration::story_for_people;
 use netsplit_run::{
     hunt::{Find, HuntResult},
     recorder::{EVENTS_FILE, read_events},
@@ -65,7 +66,7 @@ fn worst(result: &HuntResult) -> Vec<Block> {
 fn finding(find: &Find) -> Vec<Block> {
     let mut blocks = vec![
         Block::heading(format!("{}: {}", find.id, find.title)),
-        Block::paragraph(format!("{}. {}.", find.harm.in_words(), top::how_often(find))),
+        Block::paragraph(format!("{}. {}.", story_for_people(&find.harm), top::how_often(find))),
         Block::Figures(figures::of_find(&find.figures, &find.directory)),
     ];
     for warning in warnings_in_words(&find.figures.warnings) {

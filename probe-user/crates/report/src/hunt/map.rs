@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::document::{Block, Table};
-use netsplit_run::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult};
+use netsplit_run::hunt::{CutAction, CutSummary, DIRECTIONS, HuntResult, kind_in_words};
 use netsplit_spec::policy::Direction;
 
 /// Returns the actions that have a column, each with its heading.
@@ -49,7 +49,7 @@ fn field(cells: &[&CutSummary], action: CutAction) -> String {
     let (hurt, ran) = cells().fold((0, 0), |(hurt, ran), cell| (hurt + cell.hurt, ran + cell.ran));
     match cells().filter_map(|cell| cell.worst).min() {
         _ if ran == 0 => "–".to_owned(),
-        Some(worst) => format!("{hurt}/{ran} {worst}"),
+        Some(worst) => format!("{hurt}/{ran} {}", kind_in_words(worst)),
         None => format!("0/{ran}"),
     }
 }

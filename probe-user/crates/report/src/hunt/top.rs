@@ -9,6 +9,7 @@ use crate::{
 };
 use netsplit_check::verdict::figures::{lost_elsewhere, rows, stranded_places};
 use netsplit_run::hunt::{Find, HuntResult};
+use netsplit_run::migration::story_for_people;
 use netsplit_spec::document::counted;
 
 /// With this many findings, the summary fits one screen.
@@ -75,7 +76,7 @@ fn name(find: &Find) -> Text {
 
 /// Returns three lines: the harm, the fault, and the figures.
 fn finding(find: &Find) -> Block {
-    let mut harm = format!("  {}.", find.harm.in_words());
+    let mut harm = format!("  {}.", story_for_people(&find.harm));
     if let Some(stranded) = stranded_places(&find.figures) {
         harm = format!("{harm} {}.", capitalised(&stranded));
     }

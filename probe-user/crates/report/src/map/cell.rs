@@ -4,10 +4,11 @@ use super::{
     grade::Grade,
     outcome::{has_pause, is_only_slow, of_outcome, of_standbys, old_reads, waiting_place},
 };
-use netsplit_run::map::{CutResult, MapHarm, MapTrial, Outcome, Tier, action_name, lost_writes};
+use netsplit_history::Harm;
+use netsplit_run::map::{CutHarm, CutResult, MapOutcome, MapTrial, Tier, action_name, lost_writes};
 use netsplit_spec::document::counted;
 
-pub(super) fn decided(cut: &CutResult) -> impl Iterator<Item = &Outcome> {
+pub(super) fn decided(cut: &CutResult) -> impl Iterator<Item = &MapOutcome> {
     cut.runs.iter().filter_map(MapTrial::decided)
 }
 
@@ -40,7 +41,7 @@ fn of_cuts(cuts: &[&CutResult]) -> String {
 }
 
 /// Counts the runs with the same result as the worst one, and says what can explain the others.
-fn how_often(cut: &CutResult, same: &[&Outcome], others: &[&Outcome]) -> String {
+fn how_often(cut: &CutResult, same: &[&MapOutcome], others: &[&MapOutcome]) -> String {
     if others.is_empty() {
         return counted(same.len(), "run");
     }
@@ -57,7 +58,7 @@ fn how_often(cut: &CutResult, same: &[&Outcome], others: &[&Outcome]) -> String 
 }
 
 /// Returns whether the new leader was a node of the cut. `None` if the runs differ in that, or if one had no new leader.
-fn has_cut_node_won(outcomes: &[&Outcome]) -> Option<bool> {
+fn has_cut_node_won(outcomes: &[&MapOutcome]) -> Option<bool> {
     let mut answers = Vec::new();
     for outcome in outcomes {
         let takeover = outcome.takeover.as_ref()?;
@@ -86,14 +87,14 @@ pub(super) fn may_be_a_split_vote(cut: &CutResult) -> bool {
     calm.len() >= 3 && only.takeover.as_ref().is_some_and(|takeover| takeover.successor.is_none())
 }
 
-fn differ(one: &Outcome, other: &Outcome) -> bool {
+fn differ(one: &MapOutcome, other: &MapOutcome) -> bool {
     one.harm != other.harm || one.harm.is_empty() && one.has_failover != other.has_failover
 }
 
 /// All that a cell says, except its figures.
 #[derive(PartialEq)]
 struct Gist<'c> {
-    harm: Option<&'c [MapHarm]>,
+    harm: Option<&'c [CutHarm]>,
     grade: Grade,
     /// Whether writes paused, reads were old, and the cut was idle. Only a cut without harm and failover has them.
     traces: Option<[bool; 3]>,
@@ -120,17 +121,17 @@ fn gist(cut: &CutResult) -> Gist<'_> {
 pub(super) fn headline(cuts: &[&CutResult]) -> &'static str {
     let mut harmed =
         cuts.iter().filter_map(|cut| Some(cut.worst_run()?.1)).filter(|outcome| !outcome.harm.is_empty());
-    match cuts.iter().flat_map(|cut| cut.harms()).min() {
-        Some(MapHarm::LostWrites) if harmed.any(|outcome| lost_writes(&outcome.figures) > 0.0) => {
-            "lost writes"
-        }
-        Some(MapHarm::LostWrites) => "wrong data",
-        Some(MapHarm::LongOutage) if harmed.all(|outcome| is_only_slow(&outcome.figures)) => "slow writes",
-        Some(MapHarm::SplitBrain) => "two primaries",
-        Some(MapHarm::NoRecovery) => "no recovery",
-        Some(MapHarm::OutageUntilHealed | MapHarm::LongOutage) => "no writes",
-        Some(MapHarm::Stranded) => "partial outage",
-        Some(MapHarm::StaleReads) => {
+    let worst = cuts.iter().flat_map(|cut| cut.harms()).min().copied();
+    match worst.map(CutHarm::kind) {
+        _ if worst == Some(CutHarm::OUTAGE_UNTIL_HEALED) => "no writes",
+        Some(Harm::WrongData) if harmed.any(|outcome| lost_writes(&outcome.figures) > 0.0) => "lost writes",
+        Some(Harm::WrongData) => "wrong data",
+        Some(Harm::Outage) if harmed.all(|outcome| is_only_slow(&outcome.figures)) => "slow writes",
+        Some(Harm::SplitBrain) => "two primaries",
+        Some(Harm::NoRecovery) => "no recovery",
+        Some(Harm::Outage) => "no writes",
+        Some(Harm::PartialOutage) => "partial outage",
+        Some(Harm::Unreplicated | Harm::StaleReads) => {
             harmed.next().map_or("stale reads", |outcome| of_standbys(&outcome.figures))
         }
         None if Grade::worst(cuts) == Grade::Latent => "next failover",

@@ -2,9 +2,10 @@
 
 use super::cell::decided;
 use crate::{Tone, document::Text};
+use netsplit_history::Harm;
 use netsplit_run::{
     hunt::CutAction,
-    map::{CutResult, MapHarm, Outcome},
+    map::{CutResult, MapOutcome},
 };
 
 /// How bad a cut is, the worst first.
@@ -41,9 +42,9 @@ impl Grade {
     pub(super) fn now(cut: &CutResult) -> Self {
         let Some((_, outcome)) = cut.worst_run() else { return Self::Unknown };
         match outcome.harm.first() {
-            Some(harm) if *harm <= MapHarm::SplitBrain => Self::Damage,
+            Some(harm) if harm.kind() <= Harm::SplitBrain => Self::Damage,
             Some(_) => Self::Outage,
-            None if decided(cut).all(Outcome::fails_over_under_the_cut) => Self::Failover,
+            None if decided(cut).all(MapOutcome::fails_over_under_the_cut) => Self::Failover,
             None => Self::Survived,
         }
     }

@@ -3,7 +3,7 @@
 use crate::page::shortened;
 use netsplit_check::verdict::figures::all_rows;
 use netsplit_history::{Accepted, Figure, FigureKind, Figures, Harm, WRITE_PAUSE};
-use netsplit_run::map::{MapHarm, MapTrial, Outcome, lost_writes};
+use netsplit_run::map::{CutHarm, MapOutcome, MapTrial, lost_writes};
 
 /// Returns what one run showed, or why it shows nothing.
 pub fn of_run(run: &MapTrial) -> String {
@@ -13,7 +13,7 @@ pub fn of_run(run: &MapTrial) -> String {
     }
 }
 
-pub(super) fn of_outcome(outcome: &Outcome) -> String {
+pub(super) fn of_outcome(outcome: &MapOutcome) -> String {
     if outcome.harm.is_empty() {
         return of_survival(outcome);
     }
@@ -25,30 +25,30 @@ pub(super) fn of_outcome(outcome: &Outcome) -> String {
     harms.join(", ") + if outcome.is_accepted { " (accepted)" } else { "" }
 }
 
-fn of_harm(harm: MapHarm, outcome: &Outcome) -> String {
+fn of_harm(harm: CutHarm, outcome: &MapOutcome) -> String {
     let figures = &outcome.figures;
-    match harm {
-        MapHarm::LostWrites => wrong_data(figures).join(", "),
-        MapHarm::SplitBrain if figures.split_brain.value > Some(0.0) => "TWO PRIMARIES".to_owned(),
-        MapHarm::SplitBrain => "TWO HOLD THE ADDRESS".to_owned(),
-        MapHarm::NoRecovery => "NO RECOVERY".to_owned(),
-        MapHarm::OutageUntilHealed if let Some(application) = figures.failed_application() => {
-            format!("{} is down until the cut ends", application.name)
-        }
-        MapHarm::LongOutage
+    match harm.kind() {
+        Harm::WrongData => wrong_data(figures).join(", "),
+        Harm::SplitBrain if figures.split_brain.value > Some(0.0) => "TWO PRIMARIES".to_owned(),
+        Harm::SplitBrain => "TWO HOLD THE ADDRESS".to_owned(),
+        Harm::NoRecovery => "NO RECOVERY".to_owned(),
+        Harm::Outage if harm.is_until_healed() => match figures.failed_application() {
+            Some(application) => format!("{} is down until the cut ends", application.name),
+            None => "no writes until the cut ends".to_owned(),
+        },
+        Harm::Outage
             if let Some(application) = figures.failed_application()
                 && !application.is_broken() =>
         {
             format!("{} is down for {}", application.name, outages(outcome))
         }
-        MapHarm::LongOutage if let Some(application) = figures.failed_application() => {
+        Harm::Outage if let Some(application) = figures.failed_application() => {
             format!("{} STAYS {}", application.name, if application.is_down() { "DOWN" } else { "BROKEN" })
         }
-        MapHarm::OutageUntilHealed => "no writes until the cut ends".to_owned(),
-        MapHarm::LongOutage if is_only_slow(figures) => "slow writes".to_owned(),
-        MapHarm::LongOutage => format!("no writes for {}", outages(outcome)),
-        MapHarm::Stranded => "partial outage".to_owned(),
-        MapHarm::StaleReads => of_standbys(figures).to_owned(),
+        Harm::Outage if is_only_slow(figures) => "slow writes".to_owned(),
+        Harm::Outage => format!("no writes for {}", outages(outcome)),
+        Harm::PartialOutage => "partial outage".to_owned(),
+        Harm::Unreplicated | Harm::StaleReads => of_standbys(figures).to_owned(),
     }
 }
 
@@ -102,7 +102,7 @@ pub(super) fn is_only_slow(figures: &Figures) -> bool {
 }
 
 /// Returns what clients met under a cut that the cluster survived.
-fn of_survival(outcome: &Outcome) -> String {
+fn of_survival(outcome: &MapOutcome) -> String {
     let mut met = Vec::new();
     if outcome.has_failover {
         let when = if outcome.has_late_failover { " after the cut ended" } else { "" };
@@ -114,7 +114,7 @@ fn of_survival(outcome: &Outcome) -> String {
     }
     met.extend(useless_standbys(&outcome.figures));
     if !outcome.usual_harm.is_empty() {
-        let usual = Outcome { harm: outcome.usual_harm.clone(), is_accepted: false, ..outcome.clone() };
+        let usual = MapOutcome { harm: outcome.usual_harm.clone(), is_accepted: false, ..outcome.clone() };
         met.push(format!("usual in a failover: {}", of_outcome(&usual).to_lowercase()));
     }
     // The place of a leader that has failed is always cut off.
@@ -129,7 +129,7 @@ fn of_survival(outcome: &Outcome) -> String {
 }
 
 /// Says that a place could not write while others could: for a short time, or because the cut hit the place itself.
-pub(super) fn waiting_place(outcome: &Outcome) -> Option<String> {
+pub(super) fn waiting_place(outcome: &MapOutcome) -> Option<String> {
     let figures = &outcome.figures;
     if let Some(stranded) = &figures.stranded
         && stranded.value > Some(0.0)
@@ -140,7 +140,7 @@ pub(super) fn waiting_place(outcome: &Outcome) -> Option<String> {
 }
 
 /// Returns the time without writes: that of the one outage, or of all together.
-fn outages(outcome: &Outcome) -> String {
+fn outages(outcome: &MapOutcome) -> String {
     let figures = &outcome.figures;
     match (figures.outages.as_ref().and_then(|count| count.value), &figures.total_outage) {
         (Some(count), Some(total)) if count > 1.0 => format!("{} in {count:.0} outages", seconds(total)),
@@ -148,12 +148,12 @@ fn outages(outcome: &Outcome) -> String {
     }
 }
 
-pub(super) fn has_pause(outcome: &Outcome) -> bool {
+pub(super) fn has_pause(outcome: &MapOutcome) -> bool {
     outcome.figures.outage.value >= Some(WRITE_PAUSE.as_secs_f64())
 }
 
 /// Returns the age of the stalest read, if that is more than a busy standby has.
-pub(super) fn old_reads(outcome: &Outcome) -> Option<&Figure> {
+pub(super) fn old_reads(outcome: &MapOutcome) -> Option<&Figure> {
     outcome.figures.stale_reads.as_ref().filter(|stale| stale.value > Some(10.0))
 }
 
@@ -168,9 +168,9 @@ fn seconds(figure: &Figure) -> String {
 }
 
 /// Returns what a cluster's clients met in a run, although it is no harm of the cluster.
-pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
+pub(super) fn remarks(outcome: &MapOutcome) -> Vec<String> {
     let (figures, mut remarks) = (&outcome.figures, Vec::new());
-    let is_in_the_cell = outcome.harm.contains(&MapHarm::StaleReads)
+    let is_in_the_cell = outcome.has_harm(Harm::StaleReads)
         || outcome.harm.is_empty() && !outcome.has_failover && !has_pause(outcome);
     if let Some(stale) = old_reads(outcome)
         && !is_in_the_cell
@@ -183,7 +183,7 @@ pub(super) fn remarks(outcome: &Outcome) -> Vec<String> {
     if !outcome.opened_by.is_empty() {
         remarks.push(format!("the connections were opened by: {}", outcome.opened_by.join(", ")));
     }
-    if outcome.takeover.is_none() && !outcome.harm.is_empty() && !outcome.harm.contains(&MapHarm::Stranded) {
+    if outcome.takeover.is_none() && !outcome.harm.is_empty() && !outcome.has_harm(Harm::PartialOutage) {
         remarks.extend(waiting_place(outcome));
     }
     let hung = figures.uncounted.iter().filter_map(|met| met.outage).reduce(f64::max);

@@ -2,7 +2,7 @@
 
 use super::{cell, details, document, grade::Grade, listing, terminal, write};
 use crate::{Paint, Tone};
-use netsplit_run::map::{CutResult, MapHarm, MapJournalEntry, MapResult};
+use netsplit_run::map::{CutHarm, CutResult, MapJournalEntry, MapResult};
 use netsplit_scenario::Scenario;
 
 fn journal() -> Vec<MapJournalEntry> {
@@ -215,9 +215,9 @@ fn a_stored_map_has_its_three_classes_with_the_hidden_cuts_first() {
 fn one_failed_election_among_four_can_be_a_split_vote() {
     let mut cut = map().cuts.into_iter().find(CutResult::is_survived).unwrap();
     cut.runs = vec![cut.worst_run().unwrap().0.clone(); 4];
-    cut.harm = Some(vec![MapHarm::OutageUntilHealed]);
+    cut.harm = Some(vec![CutHarm::OUTAGE_UNTIL_HEALED]);
     let failed = cut.runs[0].outcome.as_mut().unwrap();
-    failed.harm.push(MapHarm::OutageUntilHealed);
+    failed.harm.push(CutHarm::OUTAGE_UNTIL_HEALED);
     failed.takeover = serde_json::from_str(r#"{"is_hidden": true, "oldest_lost_s": 0}"#).unwrap();
     assert!(cell::of_cut(&cut).contains("1 of 4 runs, which can be a split vote"));
     cut.runs[1] = cut.runs[0].clone();

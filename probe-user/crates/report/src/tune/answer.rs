@@ -9,11 +9,11 @@ use crate::{
 };
 use netsplit_base::{clock::in_seconds, consequence::Consequence};
 use netsplit_run::tune::{
-    Question,
+    TuningQuestion,
     election::Election,
-    faults::{Fault, Outcome},
+    faults::{CaseOutcome, PrimaryFault},
     model::{Bounds, Candidate, Goal},
-    search::{Measured, Next, Search},
+    search::{Measured, Next, TuningSearch},
 };
 use netsplit_spec::cluster::lab_setting::EtcdTimeouts;
 
@@ -32,7 +32,7 @@ pub enum State {
 pub struct Answer {
     schema: &'static str,
     pub state: State,
-    pub question: Question,
+    pub question: TuningQuestion,
     /// The answer in words. The first sentence is the verdict.
     pub summary: Vec<String>,
     /// The command that changes Patroni.
@@ -55,7 +55,7 @@ const CONFIRM_TOGETHER: &str = "When the real cluster has these settings, confir
     The run cuts etcd's leader off, which causes a failover. It fails if that machine is not the primary:";
 
 impl Answer {
-    fn new(question: &Question, state: State, mut summary: Vec<String>) -> Self {
+    fn new(question: &TuningQuestion, state: State, mut summary: Vec<String>) -> Self {
         if let Some(store) = question.other_store {
             summary[0] = format!(
                 "On a lab copy with etcd: {} With {store}, all times are unknown until you measure them there.",
@@ -76,8 +76,8 @@ impl Answer {
     }
 
     /// Names the nearest goals that the model allows.
-    pub fn excluded(question: &Question) -> Self {
-        let Question { goal: Goal { outage_s, survive_s, .. }, today, .. } = question;
+    pub fn excluded(question: &TuningQuestion) -> Self {
+        let TuningQuestion { goal: Goal { outage_s, survive_s, .. }, today, .. } = question;
         let least_s = today.least_outage_s(*survive_s).ceil();
         let shorter = (1..=u16::MAX)
             .map(f64::from)
@@ -118,7 +118,7 @@ impl Answer {
         Self::new(question, State::Excluded, summary)
     }
 
-    pub fn of(search: &Search) -> Self {
+    pub fn of(search: &TuningSearch) -> Self {
         let (question, next) = (&search.question, search.next());
         let today = &question.today;
         let mut measured = Vec::new();
@@ -235,7 +235,7 @@ impl Answer {
 }
 
 /// Returns the longest timeouts of etcd with which the model allows the goals. They are never below etcd's defaults.
-fn sufficient_timeouts(Question { goal, today, .. }: &Question) -> Option<EtcdTimeouts> {
+fn sufficient_timeouts(TuningQuestion { goal, today, .. }: &TuningQuestion) -> Option<EtcdTimeouts> {
     let election = today.election?;
     let mut shorter = (EtcdTimeouts::DEFAULT.election_ms..election.timeout_ms).step_by(500);
     let election_ms = shorter.rfind(|&timeout_ms| {
@@ -258,7 +258,11 @@ fn cost_of_election(election: Election) -> String {
 }
 
 /// Says what met the goals, and at which price.
-fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, row: &Row) -> Vec<String> {
+fn found(
+    TuningQuestion { goal, today, watchdog, .. }: &TuningQuestion,
+    best: &Candidate,
+    row: &Row,
+) -> Vec<String> {
     let runs = row.runs.iter().filter(|run| run.met.is_some()).count();
     let mut lines = vec![
         if best == today {
@@ -271,7 +275,10 @@ fn found(Question { goal, today, watchdog, .. }: &Question, best: &Candidate, ro
             outage(row.worst_failover()),
             in_seconds(best.worst_s())
         ),
-        format!("The worst interruption stopped writes for {}.", outage(row.worst(&[Fault::Interrupted]))),
+        format!(
+            "The worst interruption stopped writes for {}.",
+            outage(row.worst(&[PrimaryFault::Interrupted]))
+        ),
     ];
     if best.worst_s() > goal.outage_s {
         lines.push(
@@ -348,20 +355,23 @@ fn losses_of_other_candidates(measured: &[Row]) -> Option<String> {
 fn undecided_runs(measured: &[Row]) -> Option<String> {
     let undecided: Vec<_> =
         measured.iter().flat_map(|row| &row.runs).filter(|run| run.met.is_none()).collect();
-    let Outcome { directory, reason, .. } = undecided.last()?;
+    let CaseOutcome { directory, reason, .. } = undecided.last()?;
     let why = reason.as_deref().unwrap_or("it has no verdict");
     Some(format!("Runs that decided nothing: {}. The last was {directory}: {why}.", undecided.len()))
 }
 
 /// Returns the line for `haproxy.cfg`, unless netsplit has read that the cluster has these checks already.
-fn haproxy_line(question: &Question, best: &Candidate) -> Option<String> {
+fn haproxy_line(question: &TuningQuestion, best: &Candidate) -> Option<String> {
     if best.checks == question.today.checks && !question.checks_assumed {
         return None;
     }
     best.checks?.lines().pop()
 }
 
-fn patronictl(Question { today, edit_config, .. }: &Question, best: &Candidate) -> Option<String> {
+fn patronictl(
+    TuningQuestion { today, edit_config, .. }: &TuningQuestion,
+    best: &Candidate,
+) -> Option<String> {
     // The stored timings can differ from those that Patroni uses, so the command names all three.
     let timings = best.timing_settings().into_iter().filter(|_| best.timings != today.timings);
     let all: Vec<_> = timings.chain(best.replication_changes(today)).collect();

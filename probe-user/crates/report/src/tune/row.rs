@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use netsplit_base::clock::in_seconds;
-use netsplit_run::tune::faults::{Fault, Outcome};
+use netsplit_run::tune::faults::{CaseOutcome, PrimaryFault};
 
 /// One set of settings with its runs.
 #[derive(Debug, Serialize)]
@@ -13,7 +13,7 @@ pub struct Row {
     pub chosen: bool,
     pub model_outage_s: f64,
     pub model_survives_s: f64,
-    pub runs: Vec<Outcome>,
+    pub runs: Vec<CaseOutcome>,
 }
 
 pub(crate) const COLUMNS: [&str; 7] =
@@ -32,7 +32,7 @@ impl Row {
     }
 
     /// Returns the run with the longest outage among these faults.
-    pub(crate) fn worst(&self, faults: &[Fault]) -> Option<&Outcome> {
+    pub(crate) fn worst(&self, faults: &[PrimaryFault]) -> Option<&CaseOutcome> {
         let known = self
             .runs
             .iter()
@@ -41,11 +41,11 @@ impl Row {
         known.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, run)| run)
     }
 
-    pub(crate) fn worst_failover(&self) -> Option<&Outcome> {
-        self.worst(&[Fault::Dead, Fault::Isolated])
+    pub(crate) fn worst_failover(&self) -> Option<&CaseOutcome> {
+        self.worst(&[PrimaryFault::Dead, PrimaryFault::Isolated])
     }
 
-    pub(crate) fn most(&self, figure: fn(&Outcome) -> Option<f64>) -> Option<f64> {
+    pub(crate) fn most(&self, figure: fn(&CaseOutcome) -> Option<f64>) -> Option<f64> {
         self.runs.iter().filter_map(figure).reduce(f64::max)
     }
 
@@ -54,8 +54,8 @@ impl Row {
     }
 
     /// Says in how many runs these writes were lost. A run that decided nothing counts only if it lost some.
-    pub fn losses(&self, figure: fn(&Outcome) -> Option<f64>) -> String {
-        let counts = |run: &&Outcome| run.met.is_some() || run.lost_writes.is_some_and(|it| it > 0.0);
+    pub fn losses(&self, figure: fn(&CaseOutcome) -> Option<f64>) -> String {
+        let counts = |run: &&CaseOutcome| run.met.is_some() || run.lost_writes.is_some_and(|it| it > 0.0);
         let all: Vec<_> = self.runs.iter().filter(counts).map(figure).collect();
         let losing = all.iter().flatten().filter(|it| **it > 0.0).count();
         let unknown = all.iter().filter(|it| it.is_none()).count();
@@ -72,17 +72,17 @@ impl Row {
     pub fn cells(&self) -> [String; 7] {
         [
             self.name(),
-            outage(self.worst(&[Fault::Dead])),
-            outage(self.worst(&[Fault::Isolated])),
+            outage(self.worst(&[PrimaryFault::Dead])),
+            outage(self.worst(&[PrimaryFault::Isolated])),
             in_seconds(self.model_outage_s),
-            share(self.runs.iter().filter(|run| run.case.fault == Fault::Interrupted)),
+            share(self.runs.iter().filter(|run| run.case.fault == PrimaryFault::Interrupted)),
             self.most(|run| run.lost_writes).map_or_else(|| "unknown".to_owned(), |it| it.to_string()),
             share(self.runs.iter()),
         ]
     }
 }
 
-pub(crate) fn outage(run: Option<&Outcome>) -> String {
+pub(crate) fn outage(run: Option<&CaseOutcome>) -> String {
     outage_in_words(run.and_then(|run| run.outage_s), run.is_some_and(|run| run.at_least))
 }
 
@@ -92,7 +92,7 @@ pub fn outage_in_words(seconds: Option<f64>, at_least: bool) -> String {
 }
 
 /// Says how many of the decided runs met the goal.
-fn share<'r>(runs: impl Iterator<Item = &'r Outcome>) -> String {
+fn share<'r>(runs: impl Iterator<Item = &'r CaseOutcome>) -> String {
     let decided: Vec<bool> = runs.filter_map(|run| run.met).collect();
     if decided.is_empty() {
         "unknown".to_owned()

@@ -9,16 +9,16 @@ use crate::{
 };
 use netsplit_lab::{EtcdMembers, Options};
 use netsplit_run::tune::{
-    Question,
-    faults::{Case, Fault, MOMENTS, Outcome, confirmation},
+    TuningQuestion,
+    faults::{CaseOutcome, MOMENTS, PrimaryFault, TuningCase, confirmation},
     model::{Bounds, Candidate, Goal, real},
-    search::{Next, Search},
+    search::{Next, TuningSearch},
 };
 use netsplit_scenario::{PreparedScenario, Scenario};
 
-fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> Search {
+fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> TuningSearch {
     let lab = Options::default().inventory();
-    let question = Question {
+    let question = TuningQuestion {
         goal: Goal { outage_s, survive_s, no_lost_writes },
         today: Candidate::of(&lab),
         lab: lab.lab.unwrap(),
@@ -34,7 +34,7 @@ fn search(outage_s: f64, survive_s: f64, no_lost_writes: bool) -> Search {
         other_store: None,
         ssh_ports: Vec::new(),
     };
-    Search { question, measured: Vec::new() }
+    TuningSearch { question, measured: Vec::new() }
 }
 
 /// A cluster that differs from the model, but only at the last moment of its loop.
@@ -47,15 +47,15 @@ struct World {
 const KIND: World = World { slower_s: 0.0, margin_s: 1.0 };
 
 impl World {
-    fn run(self, goal: &Goal, settings: &Candidate, case: Case) -> Outcome {
+    fn run(self, goal: &Goal, settings: &Candidate, case: TuningCase) -> CaseOutcome {
         let World { slower_s, margin_s } = if case.moment == MOMENTS { self } else { KIND };
         let (outage_s, met) = match case.fault {
-            Fault::Interrupted => {
+            PrimaryFault::Interrupted => {
                 (goal.survive_s, goal.survive_s + margin_s <= real(settings.timings.retry_timeout))
             }
             _ => (settings.likely_s() + slower_s, settings.likely_s() + slower_s <= goal.outage_s),
         };
-        Outcome {
+        CaseOutcome {
             case,
             directory: "01/run".to_owned(),
             met: Some(met),
@@ -69,7 +69,7 @@ impl World {
         }
     }
 
-    fn tune(self, mut search: Search) -> Search {
+    fn tune(self, mut search: TuningSearch) -> TuningSearch {
         for _ in 0..12 {
             let Next::Measure(all) = search.next() else { return search };
             for (settings, cases) in all {
@@ -91,7 +91,7 @@ fn an_answer_holds_at_every_moment_also_where_the_model_is_wrong() {
             let Next::Found(best) = done.next() else { panic!("{slower_s} {margin_s} {outage_s}") };
             assert_eq!(best.timings.as_used_by(None), best.timings, "Patroni would change them");
             assert!(
-                Case::up_to(MOMENTS)
+                TuningCase::up_to(MOMENTS)
                     .all(|case| world.run(&done.question.goal, &best, case).met == Some(true))
             );
         }
@@ -148,7 +148,7 @@ fn after_a_split_brain_the_search_leaves_more_of_ttl() {
 #[test]
 fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
     let is_possible = |(outage_s, survive_s)| {
-        let Question { goal, today, .. } = search(outage_s, survive_s, false).question;
+        let TuningQuestion { goal, today, .. } = search(outage_s, survive_s, false).question;
         today.smallest_change(&goal, Bounds::NONE).is_some()
     };
     let nearest = Answer::excluded(&search(30.0, 20.0, false).question).summary.pop().unwrap();
@@ -162,11 +162,11 @@ fn the_nearest_goals_are_possible_and_nearer_ones_are_not() {
 #[test]
 fn every_case_is_a_valid_scenario() {
     for no_lost_writes in [false, true] {
-        let Question { goal, today, .. } = search(35.0, 0.5, no_lost_writes).question;
+        let TuningQuestion { goal, today, .. } = search(35.0, 0.5, no_lost_writes).question;
         let scenario = Scenario::parse("confirm", "confirm", &confirmation(&goal, false, &[])).unwrap();
         let confirm = PreparedScenario::new(scenario, std::path::Path::new("")).unwrap();
         assert_eq!(confirm.mistakes(Some(&Options::default().inventory())), []);
-        for case in Case::up_to(MOMENTS) {
+        for case in TuningCase::up_to(MOMENTS) {
             let prepared = case.variant(&goal, &today).unwrap().prepared;
             assert!(format!("{prepared:?}").contains("required: true"), "the key must be seen renewed");
             assert_eq!(prepared.mistakes(Some(&Options::default().inventory())), []);
@@ -227,7 +227,8 @@ fn slow_etcd(more: &str) -> Options {
 fn a_goal_that_the_election_timeout_excludes_names_that_setting() {
     // A real cluster with these settings took 38.4 s.
     let lab = slow_etcd("ttl=23 loop_wait=2 retry_timeout=9 haproxy.rise=1 failsafe_mode=true");
-    let question = Question { today: Candidate::of(&lab.inventory()), ..search(35.0, 5.0, false).question };
+    let question =
+        TuningQuestion { today: Candidate::of(&lab.inventory()), ..search(35.0, 5.0, false).question };
     assert!(question.today.worst_s() >= 38.4);
     assert_eq!(question.today.smallest_change(&question.goal, Bounds::NONE), None);
     let summary = Answer::excluded(&question).summary.join(" ");
@@ -246,9 +247,9 @@ fn an_election_shortens_the_interruption_that_a_primary_survives() {
 #[test]
 fn an_election_does_not_hide_a_late_demotion() {
     let mut done = KIND.tune(search(35.0, 5.0, false));
-    let isolated = Case { fault: Fault::Isolated, moment: 1 };
+    let isolated = TuningCase { fault: PrimaryFault::Isolated, moment: 1 };
     let variant = isolated.variant(&done.question.goal, &Candidate::of(&slow_etcd("").inventory())).unwrap();
-    assert!(variant.prepared.scenario().text.contains(r#"writable = false, within = "32000ms""#));
+    assert!(variant.prepared.scenario().text.contains("writable = false\nwithin = \"32000ms\""));
 
     let first = done.measured.iter_mut().max_by_key(|it| it.runs.len()).unwrap();
     (first.runs[1].met, first.runs[1].is_demoted_late) = (Some(false), true);

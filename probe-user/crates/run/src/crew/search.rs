@@ -20,7 +20,7 @@ use netsplit_base::errors::in_a_line;
 use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_history::{in_order, lacks_now};
 use netsplit_protocol::events::Event;
-use netsplit_scenario::LabNeeds;
+use netsplit_scenario::{LabNeeds, draft::ScenarioDraft};
 use netsplit_spec::{accept::Accept, clients::APP, cluster::Inventory};
 
 /// How many runs in a row may fail to begin on a healthy cluster. One of them may only have a fault that the cluster refuses.
@@ -131,8 +131,7 @@ fn why_to_end(failed: Option<&NoOutcome>, refusals: &mut usize) -> Option<String
 
 /// One run of a search.
 pub(crate) struct TrialRun<'r> {
-    /// The text of its scenario.
-    pub(crate) scenario: &'r str,
+    pub(crate) scenario: &'r ScenarioDraft,
     /// The limits that count beside those of the scenario.
     pub(crate) accept: &'r Accept,
     /// The directory of the search.

@@ -1,12 +1,11 @@
 //! The worst effect of a recipe in a run, and its cause.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
     sentence,
+    stored_harm::StoredHarm,
     system::{Hunted, hunted},
 };
 use netsplit_check::verdict::{Criterion, RunResult, StepDoes, figures::compare};
@@ -20,81 +19,45 @@ use netsplit_spec::{accept::TimeLimit, cluster::Inventory};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 pub struct WorstHarm {
     /// The kind of harm.
-    pub kind: HarmKind,
+    #[serde(with = "StoredHarm")]
+    pub kind: Harm,
     /// How the harm happened, without the names of nodes.
     pub story: String,
 }
 
-/// The kinds of harm, the worst first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum HarmKind {
-    /// Acknowledged writes were lost. Or writes are on only some nodes, are stored twice, or are stored although they failed.
-    LostWrites,
-    /// The cluster did not become healthy again, although netsplit had undone everything.
-    NotHealthy,
-    /// Two nodes were writable, or held a virtual address, at the same time.
-    SplitBrain,
-    /// Clients could not write for longer than is acceptable. Or they were
-    /// served too badly for another limit, which the story names.
-    Outage,
-}
-
-impl fmt::Display for HarmKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::LostWrites => "lost writes",
-            Self::NotHealthy => "not healthy again",
-            Self::SplitBrain => "split brain",
-            Self::Outage => "outage",
-        })
+/// Returns the kind under which a hunt groups the finds with this harm. All bad service counts as an outage.
+pub(super) fn kind_of_find(harm: Harm) -> Harm {
+    match harm {
+        Harm::PartialOutage | Harm::Unreplicated | Harm::StaleReads => Harm::Outage,
+        _ => harm,
     }
 }
 
-impl fmt::Display for WorstHarm {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.story)
+/// Names the kind of a find.
+pub fn kind_in_words(kind: Harm) -> &'static str {
+    match kind {
+        Harm::WrongData => "lost writes",
+        Harm::NoRecovery => "not healthy again",
+        Harm::SplitBrain => "split brain",
+        Harm::Outage | Harm::PartialOutage | Harm::Unreplicated | Harm::StaleReads => "outage",
     }
 }
-
-impl HarmKind {
-    pub(super) fn nearest(severity: Harm) -> Self {
-        match severity {
-            Harm::WrongData => Self::LostWrites,
-            Harm::NoRecovery => Self::NotHealthy,
-            Harm::SplitBrain => Self::SplitBrain,
-            Harm::Outage | Harm::PartialOutage | Harm::Unreplicated | Harm::StaleReads => Self::Outage,
-        }
-    }
-}
-
-/// A story that only stored hunts have. They group their runs by their stories, so this text cannot change.
-const LOST_ELSEWHERE: &str = "Acknowledged writes are gone, but only those of clients that do not count";
 
 impl WorstHarm {
-    /// Returns the story for people.
-    pub fn in_words(&self) -> &str {
-        if self.story == LOST_ELSEWHERE {
-            "Clients other than the applications lost acknowledged writes"
-        } else {
-            &self.story
-        }
-    }
-
     /// Returns the worst harm in a run's record; `None` if none was seen. The run's last step waits for a healthy cluster.
     pub(super) fn of(result: &RunResult, events: &[Event], cluster: &Inventory) -> Option<Self> {
         let (groups, hunted) = (by_group(events), hunted(cluster.system_facts().as_ref()));
         let worst = result.harm().first().map(|broken| Self {
-            kind: HarmKind::nearest(broken.harm()),
+            kind: kind_of_find(broken.harm()),
             story: story(broken, result, &groups, &*hunted),
         });
-        if !result.is_valid() || worst.as_ref().is_some_and(|harm| harm.kind == HarmKind::LostWrites) {
+        if !result.is_valid() || worst.as_ref().is_some_and(|harm| harm.kind == Harm::WrongData) {
             return worst;
         }
         if cluster.accept.recovery != Some(TimeLimit::Any)
             && let Some(story) = unhealthy(result, &groups)
         {
-            return Some(Self { kind: HarmKind::NotHealthy, story });
+            return Some(Self { kind: Harm::NoRecovery, story });
         }
         worst.or_else(|| Self::of_uncounted_clients(result))
     }
@@ -108,7 +71,7 @@ impl WorstHarm {
             .uncounted
             .iter()
             .any(|met| met.outage > Some(most))
-            .then_some(Self { kind: HarmKind::Outage, story })
+            .then_some(Self { kind: Harm::Outage, story })
     }
 }
 

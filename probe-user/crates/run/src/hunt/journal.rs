@@ -12,7 +12,7 @@ use crate::{
     journal::{self, JournalError},
 };
 use netsplit_history::Figures;
-use netsplit_protocol::events::{Environment, Revision};
+use netsplit_protocol::events::Environment;
 
 pub const JOURNAL: &str = ResultKind::Hunt.record();
 
@@ -35,7 +35,7 @@ pub enum HuntJournalEntry {
     /// The environment of the runs. netsplit writes this line once, after the first run.
     On(Box<Environment>),
     /// A run ended, or netsplit could not make it.
-    Tried(Box<Trial>),
+    Tried(Box<HuntTrial>),
     /// The hunt ended or was interrupted.
     Ended {
         /// The time in seconds since the hunt began or continued.
@@ -59,7 +59,7 @@ pub struct HuntSettings {
 
 /// A recipe that the hunt tried, and its result.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct Trial {
+pub struct HuntTrial {
     /// The number of the trial, from 1, in the order in which the trials began.
     pub number: usize,
     /// What the run did to the cluster.
@@ -86,7 +86,7 @@ pub struct TrialOutcome {
     pub pause_s: f64,
 }
 
-impl Trial {
+impl HuntTrial {
     /// Returns the run directory's name.
     pub fn directory(&self) -> String {
         format!("{:04}", self.number)
@@ -101,16 +101,8 @@ pub fn read_journal(directory: &Path) -> Result<Vec<HuntJournalEntry>, JournalEr
     journal::read(&directory.join(JOURNAL), |first| matches!(first, HuntJournalEntry::Begun { .. }))
 }
 
-/// Returns the revision with which the hunt first began. It decides what the hunt's recipes mean.
-pub(super) fn first_revision(entries: &[HuntJournalEntry]) -> u32 {
-    match entries.first() {
-        Some(HuntJournalEntry::Begun { revision, .. }) => *revision,
-        _ => Revision::CURRENT.number,
-    }
-}
-
 /// Returns the trials that are over, in the order in which they ended.
-pub(super) fn tried(entries: &[HuntJournalEntry]) -> Vec<Trial> {
+pub(super) fn tried(entries: &[HuntJournalEntry]) -> Vec<HuntTrial> {
     let trials = entries.iter().filter_map(|entry| match entry {
         HuntJournalEntry::Tried(trial) => Some((**trial).clone()),
         _ => None,

@@ -7,16 +7,19 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Disruption, HarmKind, HarmTrials, HuntJournalEntry, HuntSettings, RecipeCut, Trial, TrialOutcome,
-    WorstHarm, finds,
-    journal::{first_revision, tried},
+    Disruption, HarmTrials, HuntJournalEntry, HuntSettings, HuntTrial, RecipeCut, TrialOutcome, WorstHarm,
+    finds,
+    harm::{kind_in_words, kind_of_find},
+    journal::tried,
     scenario::FindFacts,
+    stored_harm::{self, StoredHarm},
     system::hunted,
 };
-use crate::migration::with_topologies_of;
+use crate::migration::as_meant_by_hunt;
 use netsplit_base::consequence::Consequence;
-use netsplit_history::{Accepted, Figure, FigureKind, Figures};
+use netsplit_history::{Accepted, Figure, FigureKind, Figures, Harm};
 use netsplit_protocol::events::Environment;
+use netsplit_spec::accept::Accept;
 
 /// What a hunt tried and found.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
@@ -100,7 +103,9 @@ pub struct CutSummary {
     /// The number of runs with this cut that did harm.
     pub hurt: usize,
     /// The worst kind of harm in the runs with this cut. `null` if none did harm.
-    pub worst: Option<HarmKind>,
+    #[serde(with = "stored_harm::optional")]
+    #[schemars(with = "Option<StoredHarm>")]
+    pub worst: Option<Harm>,
 }
 
 impl HuntResult {
@@ -123,9 +128,7 @@ impl HuntResult {
             errors: trials.len() - outcomes.len(),
             time: Spent { steps_s, around_s: all_s - steps_s },
             pause_s: median_pause_s(&outcomes),
-            finds: numbered
-                .map(|(number, found)| find(number, &found, environment, first_revision(entries)))
-                .collect(),
+            finds: numbered.map(|(number, found)| find(number, &found, environment, entries)).collect(),
             map: map(&trials),
             environment: environment.cloned(),
         }
@@ -134,7 +137,7 @@ impl HuntResult {
     /// Returns what the hunt says of the cluster. It has no answer without a run, or beside a run that netsplit could not make or judge.
     pub fn consequence(&self) -> Consequence {
         if !self.finds.is_empty() {
-            Consequence::WorstHarm
+            Consequence::Harm
         } else if self.runs == 0 || self.errors > 0 {
             Consequence::Unknown
         } else {
@@ -187,15 +190,20 @@ fn median_pause_s(outcomes: &[&TrialOutcome]) -> Option<f64> {
 }
 
 /// Returns the worst broken figure of a kind of harm.
-fn broken(figures: &Figures, harm: HarmKind) -> Option<(FigureKind, &Figure)> {
-    let all = figures.all().filter(|(kind, figure)| {
-        figure.accepted == Accepted::No && HarmKind::nearest(kind.row().harm) == harm
-    });
+fn broken(figures: &Figures, harm: Harm) -> Option<(FigureKind, &Figure)> {
+    let all = figures
+        .all()
+        .filter(|(kind, figure)| figure.accepted == Accepted::No && kind_of_find(kind.row().harm) == harm);
     all.min_by_key(|(kind, _)| kind.row().harm)
 }
 
 /// Describes the find with this number, from 1. `on` is the environment of the runs.
-fn find(number: usize, found: &HarmTrials<'_>, on: Option<&Environment>, revision: u32) -> Find {
+fn find(
+    number: usize,
+    found: &HarmTrials<'_>,
+    on: Option<&Environment>,
+    journal: &[HuntJournalEntry],
+) -> Find {
     let &HarmTrials { harm, smallest, did, ran, .. } = found;
     let worst = WorstRun::of(found);
     let facts = FindFacts {
@@ -204,25 +212,25 @@ fn find(number: usize, found: &HarmTrials<'_>, on: Option<&Environment>, revisio
         lab: on.and_then(|on| on.lab.as_ref()),
         watchdog: on.is_some_and(|on| on.setup().watchdog == Some(true)),
         outage: on.and_then(|on| on.accept.as_ref()?.outage),
-        limit: accept_table(worst.figures, harm.kind),
+        limit: broken_limit(worst.figures, harm.kind),
     };
     let scenario = hunted(on.and_then(|on| on.system.as_ref())).scenario(smallest, Some(&facts));
     Find {
-        id: format!("{number:02}-{}", harm.kind.to_string().replace(' ', "-")),
+        id: format!("{number:02}-{}", kind_in_words(harm.kind).replace(' ', "-")),
         title: smallest.in_words(),
         harm: harm.clone(),
         did,
         ran,
         figures: worst.figures.clone(),
         directory: worst.trial.directory(),
-        scenario: with_topologies_of(revision, scenario),
+        scenario: as_meant_by_hunt(journal, scenario).text(),
         variants: variants(found),
     }
 }
 
 /// The run of a find's smallest recipe that did the most harm.
 struct WorstRun<'t> {
-    trial: &'t Trial,
+    trial: &'t HuntTrial,
     figures: &'t Figures,
 }
 
@@ -239,24 +247,26 @@ impl<'t> WorstRun<'t> {
     }
 
     /// Returns the value of the broken figure that shows a harm. If no limit was broken, returns the main figure of that harm.
-    fn amount(&self, harm: HarmKind) -> Option<f64> {
+    fn amount(&self, harm: Harm) -> Option<f64> {
         match (broken(self.figures, harm), harm) {
             (Some((_, figure)), _) => figure.value,
-            (None, HarmKind::LostWrites) => self.figures.lost_writes.value,
-            (None, HarmKind::SplitBrain) => self.figures.split_brain.value,
+            (None, Harm::WrongData) => self.figures.lost_writes.value,
+            (None, Harm::SplitBrain) => self.figures.split_brain.value,
             (None, _) => self.figures.outage.value,
         }
     }
 }
 
-/// Returns the table `[accept]` with the limit that a harm has broken. `None` for the main figures, which have expectations.
-fn accept_table(figures: &Figures, harm: HarmKind) -> Option<String> {
+/// Returns the limit that a harm has broken. `None` for the main figures, which have expectations.
+fn broken_limit(figures: &Figures, harm: Harm) -> Option<Accept> {
     let (kind, figure) = broken(figures, harm)?;
     if FigureKind::MAIN.contains(&kind) {
         return None;
     }
-    let line = kind.row().limit?.line(figure.limit?);
-    Some(format!("[accept]\n{line}\nbecause = \"This is the limit of the hunt.\""))
+    let mut accept =
+        Accept { because: Some("This is the limit of the hunt.".to_owned()), ..Accept::default() };
+    kind.row().limit?.set(&mut accept, figure.limit?);
+    Some(accept)
 }
 
 /// Returns each recipe of a find except the smallest, with its first run that did the harm.
@@ -271,7 +281,7 @@ fn variants(found: &HarmTrials<'_>) -> Vec<SimilarFind> {
     variants
 }
 
-fn map(trials: &[Trial]) -> Vec<CutSummary> {
+fn map(trials: &[HuntTrial]) -> Vec<CutSummary> {
     let mut cells: Vec<CutSummary> = Vec::new();
     for trial in trials.iter().filter(|trial| trial.outcome.is_some()) {
         let kind = trial.harm().map(|harm| harm.kind);
@@ -298,7 +308,7 @@ mod tests {
     #[test]
     fn a_hunt_without_finds_is_good_only_if_each_run_has_a_result() {
         let harmful = HuntResult::of("hunt", &sample());
-        assert_eq!(HuntResult { errors: 1, ..harmful.clone() }.consequence(), Consequence::WorstHarm);
+        assert_eq!(HuntResult { errors: 1, ..harmful.clone() }.consequence(), Consequence::Harm);
         for (runs, errors, consequence) in
             [(5, 0, Consequence::Note), (5, 1, Consequence::Unknown), (0, 0, Consequence::Unknown)]
         {

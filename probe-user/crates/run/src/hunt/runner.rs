@@ -9,10 +9,11 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome, Wait, WorstHarm,
-    journal::{first_revision, tried},
+    HuntJournalEntry, HuntResult, HuntSearch, HuntSettings, HuntTrial, JOURNAL, TrialOutcome, Wait,
+    WorstHarm,
+    journal::tried,
     read_journal,
-    system::hunted,
+    system::{hunted, tolerable},
 };
 use crate::{
     crew::{
@@ -20,7 +21,7 @@ use crate::{
         search::{self, Cause, NoOutcome, Searching, TrialRun},
     },
     journal::{Journal, JournalError},
-    migration::with_topologies_of,
+    migration::as_meant_by_hunt,
     rebuild::name,
 };
 use netsplit_base::threads::lock;
@@ -43,13 +44,13 @@ pub enum HuntNotice<'a> {
     /// What happens to a lab.
     Lab(&'a str),
     /// A trial begins, or is over. `all` are the trials so far; those without an outcome are under way.
-    Trial { trial: &'a Trial, all: &'a [Trial], left: Duration },
+    Trial { trial: &'a HuntTrial, all: &'a [HuntTrial], left: Duration },
 }
 
 /// The state that all workers share.
 struct Shared<'s> {
     journal: Journal<HuntJournalEntry>,
-    trials: Vec<Trial>,
+    trials: Vec<HuntTrial>,
     progress: &'s mut dyn HuntListener,
     /// The error of the journal, after which nothing more can be recorded.
     broken: Option<JournalError>,
@@ -61,7 +62,7 @@ struct Hunt<'h> {
     stop: &'h (dyn Fn() -> bool + Sync),
     began: Instant,
     /// Set when the first cluster exists.
-    search: OnceLock<Search>,
+    search: OnceLock<HuntSearch>,
     shared: Mutex<Shared<'h>>,
 }
 
@@ -112,7 +113,7 @@ impl<'h> Hunt<'h> {
 }
 
 impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
-    type Trial = Trial;
+    type Trial = HuntTrial;
     type Outcome = TrialOutcome;
 
     const NAME: &'static str = "hunt";
@@ -129,10 +130,10 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         healing_patience(Some(cluster))
     }
 
-    fn begin(&self, cluster: &Inventory) -> Option<Trial> {
+    fn begin(&self, cluster: &Inventory) -> Option<HuntTrial> {
         let search = self.search.get_or_init(|| {
             let faults = hunted(cluster.system_facts().as_ref()).faults(cluster);
-            Search::among(faults, self.settings.seed, self.settings.by_chance)
+            HuntSearch::among(faults, self.settings.seed, self.settings.by_chance)
         });
         let mut shared = self.shared();
         if self.left().is_zero() || (self.stop)() || shared.broken.is_some() {
@@ -143,7 +144,7 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         let recipe = search.next(&shared.trials, last_part);
         // The journal has the trials in the order in which they ended.
         let number = shared.trials.iter().map(|trial| trial.number).max().unwrap_or_default() + 1;
-        let mut trial = Trial { number, recipe, outcome: None, error: None, took_s: 0.0 };
+        let mut trial = HuntTrial { number, recipe, outcome: None, error: None, took_s: 0.0 };
         // A run that was interrupted, or whose line of the journal is damaged, keeps its directory.
         while self.directory.join(trial.directory()).exists() {
             trial.number += 1;
@@ -154,16 +155,17 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         Some(trial)
     }
 
-    fn outcome(&self, pool: &mut Pool, trial: &Trial) -> Result<TrialOutcome, NoOutcome> {
+    fn outcome(&self, pool: &mut Pool, trial: &HuntTrial) -> Result<TrialOutcome, NoOutcome> {
         let inventory = &pool
             .inventory(&LabNeeds::default())
             .cloned()
             .ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let hunted = hunted(inventory.system_facts().as_ref());
-        let revision = first_revision(self.shared().journal.entries());
+        let scenario =
+            as_meant_by_hunt(self.shared().journal.entries(), hunted.scenario(&trial.recipe, None));
         let run = TrialRun {
-            scenario: &with_topologies_of(revision, hunted.scenario(&trial.recipe, None)),
-            accept: &hunted.tolerable(inventory),
+            scenario: &scenario,
+            accept: &tolerable(inventory),
             directory: self.directory,
             id: &trial.directory(),
         };
@@ -181,9 +183,9 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         Ok(outcome)
     }
 
-    fn end(&self, trial: Trial, outcome: Result<TrialOutcome, NoOutcome>, took: Duration) {
+    fn end(&self, trial: HuntTrial, outcome: Result<TrialOutcome, NoOutcome>, took: Duration) {
         let (outcome, error) = outcome.map_or_else(|why| (None, Some(why.said)), |it| (Some(it), None));
-        let trial = &Trial { outcome, error, took_s: took.as_secs_f64(), ..trial };
+        let trial = &HuntTrial { outcome, error, took_s: took.as_secs_f64(), ..trial };
         let mut shared = self.shared();
         shared.append(HuntJournalEntry::Tried(Box::new(trial.clone())));
         if let Some(place) = shared.trials.iter_mut().find(|other| other.number == trial.number) {
@@ -193,7 +195,7 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         progress.notice(HuntNotice::Trial { trial, all: trials, left: self.left() });
     }
 
-    fn forget(&self, trial: &Trial) {
+    fn forget(&self, trial: &HuntTrial) {
         self.shared().trials.retain(|other| other.number != trial.number);
     }
 }

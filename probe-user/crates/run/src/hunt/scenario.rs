@@ -1,23 +1,22 @@
 //! A recipe in words, and the parts of its scenario file that are the same for every system.
 
+use std::time::Duration;
+
 use super::{
     harm::WorstHarm,
     recipe::{CutAction, Disruption, NodeRole, PeerGroup, Recipe, RecipeCut, RecipeStep, Wait},
     system::Ports,
 };
-use netsplit_spec::{
-    accept::TimeLimit,
-    cluster::LabFacts,
-    policy::{Direction, Role},
+use netsplit_history::Harm;
+use netsplit_scenario::{
+    Condition,
+    draft::{DraftEnds, DraftRule, DraftRules, DraftSpan, DraftStep, DraftStepKind, ScenarioDraft},
 };
-
-/// The keys of a rule for all ports except 22. The operator and netsplit itself come by SSH. `resolve` also spares the
-/// inventory's other ports of SSH in such a rule.
-pub(super) const ALL_BUT_SSH: &str =
-    "\n# All but SSH.\nports = [\"1-21\", \"23-65535\"]\npeer_ports = [\"1-21\", \"23-65535\"]";
-
-/// The step before a later one that names `@leader`.
-pub(super) const UNTIL_A_LEADER: &str = "# The next step needs a leader.\n[[step]]\nuntil = \"has-leader\"\nwithin = \"2 * failover\"\nrequired = true";
+use netsplit_spec::{
+    accept::{Accept, TimeLimit},
+    cluster::LabFacts,
+    policy::{Action, Direction, Role},
+};
 
 /// What the file of a find says besides the recipe.
 pub(crate) struct FindFacts<'s> {
@@ -29,8 +28,8 @@ pub(crate) struct FindFacts<'s> {
     pub(super) watchdog: bool,
     /// The longest outage that the hunt did not count as harm.
     pub(super) outage: Option<TimeLimit>,
-    /// The table `[accept]` that shows the harm, if no expectation can.
-    pub(super) limit: Option<String>,
+    /// The limit that shows the harm, if no expectation can.
+    pub(super) limit: Option<Accept>,
 }
 
 impl Recipe {
@@ -56,6 +55,67 @@ impl Recipe {
             words.push_str(" for a moment");
         }
         words
+    }
+
+    /// Returns a scenario that makes the recipe's faults, and does not undo them yet.
+    ///
+    /// `rule` gives the system's rule for a cut, and `waits` its steps after each step of the recipe.
+    pub(super) fn draft_of_faults(
+        &self,
+        facts: Option<&FindFacts<'_>>,
+        rule: impl Fn(RecipeCut) -> DraftRule,
+        mut waits: impl FnMut(RecipeStep) -> Vec<DraftStep>,
+    ) -> ScenarioDraft {
+        let mut steps = vec![DraftStep::normal_operation(DraftSpan::Seconds(2.0))];
+        for (number, step) in (1..).zip(&self.0) {
+            if number > 1 && step.disruption.names_the_leader() {
+                let until =
+                    DraftStep::until_required(Condition::HasLeader, DraftSpan::Formula("2 * failover"));
+                steps.push(until.explained("The next step needs a leader."));
+            }
+            let fault = match step.disruption {
+                Disruption::Cut(cut) => {
+                    let rules = DraftRules::Own(vec![rule(cut)]);
+                    // Some packets flow only after a failover, so a cut that hits none is no mistake.
+                    DraftStepKind::Cut { name: Some(format!("cut-{number}")), must_hit: false, rules }.into()
+                }
+                Disruption::Act(act) => act.step(),
+                Disruption::Server(act) => act.step(),
+                Disruption::Revert => DraftStep::revert(),
+            };
+            steps.push(fault.explained(sentence(step.disruption.in_words()) + "."));
+            steps.extend(waits(*step));
+        }
+        // The inventory's limit of an outage can be longer than a hunt's own waits.
+        let ends_with_long_fault = self.0.last().is_some_and(|step| step.wait == Wait::Long);
+        if ends_with_long_fault && facts.is_none_or(|facts| facts.harm.kind == Harm::Outage) {
+            steps.push(DraftStep::until_limits_are_decided());
+        }
+        ScenarioDraft {
+            title: sentence(self.in_words()),
+            description: facts.map(|facts| format!("{}.\n{}.\n", facts.harm.story, facts.times)),
+            steps,
+            expectations: Some(Vec::new()),
+            ..ScenarioDraft::default()
+        }
+    }
+
+    /// Returns the steps that undo what still lasts after the recipe: first the cuts, then the actions from the last to the first.
+    pub(super) fn undoing(&self) -> Vec<DraftStep> {
+        let backwards = self.0.iter().rev().map(|step| step.disruption);
+        let mut since_revert = backwards.clone().take_while(|disruption| *disruption != Disruption::Revert);
+        let mut steps = Vec::new();
+        if since_revert.any(|disruption| matches!(disruption, Disruption::Cut(_))) {
+            steps.push(DraftStep::revert());
+        }
+        for disruption in backwards {
+            match disruption {
+                Disruption::Act(act) => steps.extend(act.undo()),
+                Disruption::Server(act) => steps.push(act.undo()),
+                Disruption::Cut(_) | Disruption::Revert => {}
+            }
+        }
+        steps
     }
 }
 
@@ -98,22 +158,26 @@ impl NodeRole {
     }
 }
 
-/// Returns the first keys of a step that cuts. `number` makes the cut's name unique.
-pub(super) fn cut_head(number: usize) -> String {
-    // Some packets flow only after a failover, so a cut that hits none is no mistake.
-    format!("as = \"cut-{number}\"\nmust_hit = false")
-}
-
 impl RecipeCut {
-    /// Returns the beginning of the topology that separates the node from the nodes with this role.
-    pub(super) fn topology(self, peers: &str) -> String {
+    /// Returns the ends of a rule on the node, for all other nodes.
+    pub(super) fn ends_with_all(self) -> DraftEnds {
         let (_, node) = self.node.words();
-        let (kind, one, other) = match self.way {
-            Direction::Both => ("isolate", format!("node = \"{node}\""), format!("from = [\"{peers}\"]")),
-            Direction::In => ("one-way", format!("from = [\"{peers}\"]"), format!("to = [\"{node}\"]")),
-            Direction::Out => ("one-way", format!("from = [\"{node}\"]"), format!("to = [\"{peers}\"]")),
-        };
-        format!("[[step.topology]]\nkind = \"{kind}\"\n{one}\n{other}")
+        DraftEnds::Node { node: node.to_string(), direction: self.way, peers: vec![Role::All.to_string()] }
+    }
+
+    /// Returns the topology that separates the node from the nodes with this role.
+    pub(super) fn topology(self, peers: &Role) -> DraftEnds {
+        let (node, peers) = (self.node.words().1.to_string(), peers.to_string());
+        match self.way {
+            Direction::Both => DraftEnds::Isolate { node, from: Some(peers) },
+            Direction::In => DraftEnds::OneWay { from: peers, to: node },
+            Direction::Out => DraftEnds::OneWay { from: node, to: peers },
+        }
+    }
+
+    /// Returns the rule with the cut's ports and action between these ends.
+    pub(super) fn rule_between(self, ends: DraftEnds) -> DraftRule {
+        self.action.taken_by(DraftRule { ports: self.ports.in_a_rule(), ..DraftRule::dropping(ends) })
     }
 
     fn in_words(self) -> String {
@@ -154,21 +218,16 @@ impl CutAction {
         }
     }
 
-    /// Returns the keys of its rule. The caller adds the period of a flapping link.
-    pub(crate) fn keys(self) -> &'static str {
+    /// Gives this action to a rule that drops. The caller adds the period of a flapping link.
+    pub(crate) fn taken_by(self, rule: DraftRule) -> DraftRule {
         match self {
-            Self::Drop | Self::Flap => "action = \"drop\"",
-            Self::Reject => "action = \"reject\"",
-            Self::Reset => "action = \"reset\"",
-            Self::Lose => "action = \"drop\"\nprobability = 0.5\nseed = 1",
-            Self::Delay => "action = \"delay\"\ndelay = \"500ms\"",
+            Self::Drop | Self::Flap => rule,
+            Self::Reject => DraftRule { action: Action::Reject, ..rule },
+            Self::Reset => DraftRule { action: Action::Reset, ..rule },
+            Self::Lose => DraftRule { probability: Some(0.5), ..rule },
+            Self::Delay => {
+                DraftRule { action: Action::Delay, delay: Some(Duration::from_millis(500)), ..rule }
+            }
         }
     }
-}
-
-/// Returns the step that keeps a long fault until its outage is decided. The inventory's limit can be longer than a hunt's own waits.
-pub(super) fn until_decided(recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> Option<&'static str> {
-    let is_long = recipe.0.last().is_some_and(|step| step.wait == Wait::Long);
-    let is_about_outages = facts.is_none_or(|facts| facts.harm.kind == super::HarmKind::Outage);
-    (is_long && is_about_outages).then_some("[[step]]\nuntil = \"limits-decided\"\nwithin = \"1h\"")
 }

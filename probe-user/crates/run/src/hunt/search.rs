@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, HashMap};
 use fastrand::Rng;
 
 use super::{
-    Trial,
-    harm::{HarmKind, WorstHarm},
+    HuntTrial,
+    harm::WorstHarm,
     recipe::{Disruption, Recipe, Wait},
     system::Faults,
 };
+use netsplit_history::Harm;
 
 /// How often the smallest recipe of a find runs, to rule out an accident.
 pub(crate) const REPEATS: usize = 3;
@@ -28,14 +29,14 @@ pub struct HarmTrials<'t> {
     /// How many runs of the smallest recipe ended.
     pub ran: usize,
     /// All trials that did this harm, in their order.
-    pub trials: Vec<&'t Trial>,
+    pub trials: Vec<&'t HuntTrial>,
 }
 
 /// The trials of each recipe.
-struct Tried<'t>(HashMap<&'t Recipe, Vec<&'t Trial>>);
+struct Tried<'t>(HashMap<&'t Recipe, Vec<&'t HuntTrial>>);
 
 impl<'t> Tried<'t> {
-    fn new(trials: &'t [Trial]) -> Self {
+    fn new(trials: &'t [HuntTrial]) -> Self {
         let mut tried: HashMap<_, Vec<_>> = HashMap::new();
         for trial in trials {
             tried.entry(&trial.recipe).or_default().push(trial);
@@ -43,7 +44,7 @@ impl<'t> Tried<'t> {
         Self(tried)
     }
 
-    fn of(&self, recipe: &Recipe) -> &[&'t Trial] {
+    fn of(&self, recipe: &Recipe) -> &[&'t HuntTrial] {
         self.0.get(recipe).map_or(&[], Vec::as_slice)
     }
 
@@ -66,20 +67,20 @@ impl<'t> Tried<'t> {
 }
 
 /// Returns the finds so far, the worst first.
-pub fn finds(trials: &[Trial]) -> Vec<HarmTrials<'_>> {
+pub fn finds(trials: &[HuntTrial]) -> Vec<HarmTrials<'_>> {
     let tried = Tried::new(trials);
-    let mut stories: BTreeMap<&WorstHarm, Vec<&Trial>> = BTreeMap::new();
+    let mut stories: BTreeMap<&WorstHarm, Vec<&HuntTrial>> = BTreeMap::new();
     for trial in trials {
         if let Some(harm) = trial.harm() {
             stories.entry(harm).or_default().push(trial);
         }
     }
     let found = stories.into_iter().filter_map(|(harm, hurt)| {
-        let reliable = |trial: &&&Trial| {
+        let reliable = |trial: &&&HuntTrial| {
             let (did, ran) = tried.shown(&trial.recipe, harm);
             2 * did > ran
         };
-        let size = |trial: &&&Trial| trial.recipe.size();
+        let size = |trial: &&&HuntTrial| trial.recipe.size();
         let smallest = hurt.iter().filter(reliable).min_by_key(size).or(hurt.iter().min_by_key(size))?;
         let smallest = &smallest.recipe;
         let (did, ran) = tried.shown(smallest, harm);
@@ -89,7 +90,7 @@ pub fn finds(trials: &[Trial]) -> Vec<HarmTrials<'_>> {
 }
 
 /// Chooses the runs of a hunt.
-pub struct Search {
+pub struct HuntSearch {
     faults: Box<dyn Faults>,
     seed: u64,
     /// The recipes to begin with: first those with one step.
@@ -98,7 +99,7 @@ pub struct Search {
     by_chance: bool,
 }
 
-impl Search {
+impl HuntSearch {
     /// Returns the search for a cluster. It only draws recipes `by_chance`, or learns from the trials.
     pub(super) fn among(faults: Box<dyn Faults>, seed: u64, by_chance: bool) -> Self {
         let disruptions = Disruptions { first: faults.disruptions(true), later: faults.disruptions(false) };
@@ -107,7 +108,7 @@ impl Search {
 
     /// Returns what to try next. Trials without an outcome are under way. In the last part of its time, a hunt only confirms and
     /// shrinks its finds, as long as there is something left to do.
-    pub fn next(&self, trials: &[Trial], last_part: bool) -> Recipe {
+    pub fn next(&self, trials: &[HuntTrial], last_part: bool) -> Recipe {
         if self.by_chance {
             return self.draw(&mut Rng::with_seed(self.seed.wrapping_add(trials.len() as u64)));
         }
@@ -119,8 +120,8 @@ impl Search {
 
     /// Returns the next run that confirms or shrinks a find, beginning with the worst. Outages are many, so they wait for the last
     /// part.
-    fn refine(&self, trials: &[Trial], tried: &Tried<'_>, last_part: bool) -> Option<Recipe> {
-        let worth = |found: &HarmTrials<'_>| last_part || found.harm.kind != HarmKind::Outage;
+    fn refine(&self, trials: &[HuntTrial], tried: &Tried<'_>, last_part: bool) -> Option<Recipe> {
+        let worth = |found: &HarmTrials<'_>| last_part || found.harm.kind != Harm::Outage;
         finds(trials).into_iter().filter(worth).find_map(|found| {
             let small = found.smallest;
             let begun = tried.of(small).len();
@@ -139,7 +140,7 @@ impl Search {
 
     /// Returns a recipe that was not tried: first the recipes that are likely to do harm, then those that are most unlike all before,
     /// and changes of recipes that did harm.
-    fn explore(&self, trials: &[Trial], tried: &Tried<'_>) -> Recipe {
+    fn explore(&self, trials: &[HuntTrial], tried: &Tried<'_>) -> Recipe {
         if let Some(likely) = self.next_likely(tried) {
             // There are many pairs. They get two of four runs, and random recipes find other harm meanwhile.
             if likely.0.len() == 1 || trials.len() % 4 < 2 {
@@ -163,7 +164,7 @@ impl Search {
     }
 
     /// Draws [`DRAWS`] recipes. Once a trial has done harm, about a third of them are changes of such trials.
-    fn draw_candidates(&self, trials: &[Trial], rng: &mut Rng) -> Vec<Recipe> {
+    fn draw_candidates(&self, trials: &[HuntTrial], rng: &mut Rng) -> Vec<Recipe> {
         let harmful: Vec<_> = trials.iter().filter(|trial| trial.harm().is_some()).collect();
         let mut candidates = Vec::new();
         for _ in 0..DRAWS {

@@ -1,23 +1,21 @@
 //! The seam between a hunt and the system that it hunts on.
 
-use std::time::Duration;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use super::patroni::{ActionKind, RecipeAction, Space};
 
 use super::{
-    Disruption, Recipe, RecipeCut,
-    described::Described,
-    patroni::Patroni,
-    refusal::Refusal,
-    scenario::{ALL_BUT_SSH, FindFacts},
+    Disruption, Recipe, RecipeCut, described::Described, patroni::Patroni, refusal::Refusal,
+    scenario::FindFacts,
 };
+use crate::policy_run::limits::default_outage;
 use netsplit_history::View;
+use netsplit_scenario::draft::{DraftPorts, ScenarioDraft};
 use netsplit_spec::{
     accept::{Accept, TimeLimit},
     cluster::Inventory,
+    policy::Port,
     system::{SystemFacts, Word},
 };
 
@@ -35,11 +33,8 @@ pub(crate) trait Hunted {
         None
     }
 
-    /// Returns the limits beyond which a run is a find.
-    fn tolerable(&self, cluster: &Inventory) -> Accept;
-
-    /// Returns the text of a scenario that does what the recipe says. With `facts`, it is the file of a find.
-    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String;
+    /// Returns a scenario that does what the recipe says. With `facts`, it is the file of a find.
+    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> ScenarioDraft;
 
     /// Returns the system's own story of writes that were missing while two nodes were still writable.
     fn never_rejoined(&self) -> Option<&'static str> {
@@ -124,15 +119,13 @@ impl Ports {
         }
     }
 
-    /// Returns the lines of a rule that select these ports, each after a line break.
-    pub(super) fn keys(self) -> String {
-        let word = match &self {
-            Self::All => return ALL_BUT_SSH.to_owned(),
-            Self::Postgres => "postgres",
-            Self::Patroni => "patroni",
-            Self::Named(name) => name.as_str(),
-        };
-        format!("\nports = [\"{word}\"]")
+    pub(super) fn in_a_rule(self) -> DraftPorts {
+        match self {
+            Self::All => DraftPorts::AllButSsh,
+            Self::Postgres => DraftPorts::Own(Port::Postgres),
+            Self::Patroni => DraftPorts::Own(Port::Patroni),
+            Self::Named(name) => DraftPorts::Own(Port::Named(name)),
+        }
     }
 
     /// Returns whether a leader needs them to stay the leader. Patroni reaches its own PostgreSQL over `lo`, and waits for it.
@@ -141,12 +134,11 @@ impl Ports {
     }
 }
 
-/// Returns the longest outage that is no harm: the inventory's limit if it is a time, or else the default limit of a hunt.
-pub(crate) fn longest_outage(cluster: &Inventory) -> Duration {
-    let mut cluster = cluster.clone();
-    cluster.accept.outage.take_if(|limit| *limit == TimeLimit::Any);
-    match hunted(cluster.system_facts().as_ref()).tolerable(&cluster).outage {
-        Some(TimeLimit::AtMost(most)) => most,
-        Some(TimeLimit::Any) | None => cluster.failover(),
-    }
+/// Returns the limits beyond which a run is a find: those of the inventory, and a default for an outage.
+pub(crate) fn tolerable(cluster: &Inventory) -> Accept {
+    let mut limits = cluster.accept.clone();
+    limits.outage.get_or_insert(TimeLimit::AtMost(default_outage(cluster)));
+    // The last step of a hunt's scenario waits for a healthy cluster.
+    limits.recovery.get_or_insert(TimeLimit::Any);
+    limits
 }

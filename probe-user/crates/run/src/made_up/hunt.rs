@@ -1,10 +1,11 @@
 //! A hand-written hunt, for the tests of everything that reads one.
 
 use crate::hunt::{
-    ActionKind, CutAction, Disruption, HarmKind, HuntJournalEntry, HuntSettings, NodeRole, PeerGroup, Ports,
-    Recipe, RecipeAction, RecipeCut, RecipeStep, Trial, TrialOutcome, Wait, WorstHarm,
+    ActionKind, CutAction, Disruption, HuntJournalEntry, HuntSettings, HuntTrial, NodeRole, PeerGroup, Ports,
+    Recipe, RecipeAction, RecipeCut, RecipeStep, TrialOutcome, Wait, WorstHarm,
 };
 use netsplit_check::verdict::RunResult;
+use netsplit_history::Harm;
 use netsplit_scenario::Scenario;
 use netsplit_spec::policy::Direction;
 use netsplit_stories::Story;
@@ -24,7 +25,7 @@ pub fn sample() -> Vec<HuntJournalEntry> {
         RecipeStep { disruption: Disruption::Cut(cut), wait: Wait::Long }
     };
     let power = Disruption::Act(RecipeAction { what: ActionKind::PowerFailure, node: NodeRole::Leader });
-    let harm = WorstHarm { kind: HarmKind::SplitBrain, story: "The old primary stayed writable".to_owned() };
+    let harm = WorstHarm { kind: Harm::SplitBrain, story: "The old primary stayed writable".to_owned() };
     let trials = [
         (vec![cut(CutAction::Drop), RecipeStep { disruption: power, wait: Wait::Brief }], true),
         (vec![cut(CutAction::Drop)], true),
@@ -36,7 +37,7 @@ pub fn sample() -> Vec<HuntJournalEntry> {
         let harm = hurts.then(|| harm.clone());
         let outcome = TrialOutcome { harm, figures: figures.clone(), steps_s: 30.0, pause_s: 0.1 };
         let recipe = Recipe(steps);
-        HuntJournalEntry::Tried(Box::new(Trial {
+        HuntJournalEntry::Tried(Box::new(HuntTrial {
             number: index + 1,
             recipe,
             outcome: Some(outcome),

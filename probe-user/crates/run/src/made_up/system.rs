@@ -1,10 +1,11 @@
 //! A made-up system, and a hunt on it, for the tests of everything that reads one.
 
 use crate::hunt::{
-    CutAction, Disruption, HarmKind, HuntJournalEntry, HuntSettings, PeerGroup, Ports, Recipe, RecipeCut,
-    Trial, TrialOutcome, Wait, WorstHarm, system::hunted,
+    CutAction, Disruption, HuntJournalEntry, HuntSettings, HuntTrial, PeerGroup, Ports, Recipe, RecipeCut,
+    TrialOutcome, Wait, WorstHarm, system::tolerable,
 };
 use netsplit_check::verdict::RunResult;
+use netsplit_history::Harm;
 use netsplit_protocol::events::{Environment, NodeRole, Source, Writable};
 use netsplit_scenario::Scenario;
 use netsplit_spec::{
@@ -89,10 +90,10 @@ pub fn sample_of_a_system() -> Vec<HuntJournalEntry> {
     let cluster = cluster();
     let scenario = Scenario::parse("s.toml", "0001", "title = 'A'\nexpect = []\n[[step]]\nwait = '2s'");
     let scenario = scenario.expect("a good scenario");
-    let accept = hunted(cluster.system_facts().as_ref()).tolerable(&cluster);
+    let accept = tolerable(&cluster);
     let whole = RecipeCut::isolation(PeerGroup::Nodes);
     let data = RecipeCut { ports: Ports::Named("data".parse().expect("a name")), ..whole };
-    let harm = WorstHarm { kind: HarmKind::LostWrites, story: "Two nodes were writable".to_owned() };
+    let harm = WorstHarm { kind: Harm::WrongData, story: "Two nodes were writable".to_owned() };
     let trials =
         [(whole, true), (data, true), (data, true), (RecipeCut { action: CutAction::Flap, ..whole }, false)];
     let trials = (1..).zip(trials).map(|(number, (cut, hurts))| {
@@ -102,7 +103,7 @@ pub fn sample_of_a_system() -> Vec<HuntJournalEntry> {
         let outcome =
             TrialOutcome { harm: hurts.then(|| harm.clone()), figures, steps_s: 30.0, pause_s: 0.1 };
         let recipe = Recipe::of(&[(Disruption::Cut(cut), Wait::Long)]);
-        HuntJournalEntry::Tried(Box::new(Trial {
+        HuntJournalEntry::Tried(Box::new(HuntTrial {
             number,
             recipe,
             outcome: Some(outcome),

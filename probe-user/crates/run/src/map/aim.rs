@@ -2,8 +2,6 @@
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use toml_edit::Value;
-
 use super::{End, Flow, Layout, MapPool, MapTrial, Shape, Survey, Tier, flows::Flows};
 use crate::{
     crew::search::{Cause, NoOutcome, TrialRun},
@@ -13,8 +11,11 @@ use netsplit_base::{
     clock::sleep,
     errors::{Failure, in_a_line},
 };
-use netsplit_scenario::LabNeeds;
-use netsplit_spec::{accept::Accept, cluster::Server};
+use netsplit_scenario::{
+    LabNeeds,
+    draft::{DraftAction, DraftStep, ScenarioDraft},
+};
+use netsplit_spec::{accept::Accept, cluster::Server, policy::Role};
 
 /// How often a map tries to give the machines of a lab their first roles again. A new lab has them by chance.
 const MOST_ALIGNMENTS: usize = 20;
@@ -100,10 +101,13 @@ impl Aim<'_> {
                 && !has_switched
             {
                 has_switched = true;
-                let scenario = &format!(
-                    "title = \"The lead goes back\"\nexpect = []\n[[step]]\nswitchover = {}",
-                    Value::from(&node.name)
-                );
+                let switchover =
+                    DraftAction::Switchover { to: Some(Role::Name(node.name.clone())), name: None };
+                let scenario = &ScenarioDraft {
+                    title: "The lead goes back".to_owned(),
+                    steps: vec![DraftStep::act(switchover, None)],
+                    ..ScenarioDraft::default()
+                };
                 let (directory, id) = (&self.directory.join(SWITCHOVERS), &format!("{id}-{attempt}"));
                 // The next look at the roles shows whether it worked.
                 let _ = TrialRun { scenario, accept: &Accept::default(), directory, id }.on(pool, drop);

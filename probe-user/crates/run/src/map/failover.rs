@@ -5,18 +5,16 @@
 //!
 //! - An outage of 24 s breaks that limit, but is no harm of the cut: it is at most a quarter longer than the usual one. The map names
 //!   the broken limit once, for all runs.
-//! - An outage of 26 s is the harm [`MapHarm::LongOutage`].
+//! - An outage of 26 s is the harm `long-outage`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    MapHarm, MapTrial, Outcome, Times,
-    driver::has_several_writable_nodes,
-    limits::{LAST_WRITES, broken_of_inventory},
-};
+use super::{CutHarm, MapOutcome, MapTrial, driver::has_several_writable_nodes, limits::broken_of_inventory};
+use crate::policy_run::RunTimes;
+use crate::policy_run::limits::LAST_WRITES;
 use netsplit_check::verdict::{Criterion, RunResult, StepDoes, StepRecord};
-use netsplit_history::{FigureKind, Figures, View, Zero, by_group, in_order, zero};
+use netsplit_history::{FigureKind, Figures, Harm, View, Zero, by_group, in_order, zero};
 use netsplit_protocol::events::Event;
 use netsplit_spec::{accept::CountLimit, cluster::Inventory};
 
@@ -51,7 +49,7 @@ pub struct Takeover {
 
 /// The runs in which the cluster replaced its leader without a cut.
 #[derive(Clone, Debug, Default)]
-pub(super) struct UsualFailover(Vec<Outcome>);
+pub(super) struct UsualFailover(Vec<MapOutcome>);
 
 impl UsualFailover {
     pub(super) fn of(without_cut: &[MapTrial]) -> Self {
@@ -69,10 +67,10 @@ impl UsualFailover {
 
     /// Returns the times of a run under a cut.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "an outage is some seconds")]
-    pub(super) fn times(&self, times: Times) -> Times {
+    pub(super) fn times(&self, times: RunTimes) -> RunTimes {
         let outage_s = times.outage_s.max(self.longest_outage_s().ceil() as u64);
         let hold_s = times.hold_s.max(outage_s);
-        Times { outage_s, hold_s, recovery_s: times.recovery_s + hold_s, ..times }
+        RunTimes { outage_s, hold_s, recovery_s: times.recovery_s + hold_s, ..times }
     }
 
     /// Returns what a run showed beyond the usual failover.
@@ -81,12 +79,12 @@ impl UsualFailover {
         result: RunResult,
         events: &[Event],
         cluster: &Inventory,
-        times: Times,
+        times: RunTimes,
         cut_inside: Option<&str>,
-    ) -> Outcome {
+    ) -> MapOutcome {
         let Some(moments) = Moments::of(&result) else {
             let doubt = Some("the run ended before the loss of the leader".to_owned());
-            return Outcome { doubt, ..Outcome::of(result, cluster, times, cut_inside) };
+            return MapOutcome { doubt, ..MapOutcome::of(result, cluster, times, cut_inside) };
         };
         let views = Views::at(&moments, events);
         let takeover = Takeover {
@@ -95,7 +93,7 @@ impl UsualFailover {
             is_hidden: views.before_loss.looks_like(&views.before_cut),
             oldest_lost_s: moments.oldest_lost_s(&result),
         };
-        let comparison = Comparison {
+        let comparison = FailoverUnderCut {
             usual: self,
             lost: LostWrites { count: lost_writes(&result.figures), oldest_s: takeover.oldest_lost_s },
             could_any_crash_lose_them: may_be_asynchronous(cluster, &result)
@@ -105,7 +103,7 @@ impl UsualFailover {
         let stopped_before_s = moments.outage_before_loss_s(&result);
         let broken_limits = broken_of_inventory(&cluster.accept, &result);
         let is_usual = |criterion: &Criterion<'_>, harm| comparison.is_usual(criterion, harm);
-        let mut outcome = Outcome::beyond(&is_usual, result, cluster, times, cut_inside);
+        let mut outcome = MapOutcome::beyond(&is_usual, result, cluster, times, cut_inside);
         if outcome.harm.is_empty() {
             outcome.doubt = views.doubt_of_a_harmless_run(outcome.doubt);
         } else if stopped_before_s > 2.0 * LAST_SECONDS {
@@ -113,17 +111,17 @@ impl UsualFailover {
                 format!("In this run, writes had stopped {stopped_before_s:.0} s before the leader failed.");
             outcome.reasons.insert(0, reason);
         }
-        Outcome { takeover: Some(takeover), broken_limits, ..outcome }
+        MapOutcome { takeover: Some(takeover), broken_limits, ..outcome }
     }
 
     /// Returns the runs that did this harm.
-    fn runs_with(&self, harm: MapHarm) -> impl Iterator<Item = &Outcome> {
+    fn runs_with(&self, harm: CutHarm) -> impl Iterator<Item = &MapOutcome> {
         self.0.iter().filter(move |outcome| outcome.harm.contains(&harm))
     }
 }
 
 /// The facts of a run under a cut that decide which of its harms are usual.
-struct Comparison<'u> {
+struct FailoverUnderCut<'u> {
     usual: &'u UsualFailover,
     lost: LostWrites,
     /// Whether replication may be asynchronous, and only the writes around the loss of the leader are gone.
@@ -131,9 +129,9 @@ struct Comparison<'u> {
     outage_s: Option<f64>,
 }
 
-impl Comparison<'_> {
+impl FailoverUnderCut<'_> {
     /// Returns whether the loss of the leader does about as much of this harm without a cut.
-    fn is_usual(&self, criterion: &Criterion<'_>, harm: MapHarm) -> bool {
+    fn is_usual(&self, criterion: &Criterion<'_>, harm: CutHarm) -> bool {
         let mut same_harm = self.usual.runs_with(harm);
         let Criterion::Figure(row) = criterion else {
             // A criterion such as the recovery has no amount to compare. Each run without a cut must have its harm.
@@ -142,7 +140,7 @@ impl Comparison<'_> {
         if row.is_about_lost_writes() {
             self.could_any_crash_lose_them || same_harm.any(|usual| loses_as_much(usual, self.lost))
         } else if row.kind == FigureKind::Outage {
-            harm == MapHarm::LongOutage
+            harm == CutHarm::new(Harm::Outage)
                 && self.outage_s.is_some_and(|outage_s| outage_s <= self.usual.longest_outage_s())
         } else {
             same_harm.any(|usual| has_as_much(usual, row.kind, row.figure.value))
@@ -159,7 +157,7 @@ struct LostWrites {
 }
 
 impl LostWrites {
-    fn of(outcome: &Outcome) -> Self {
+    fn of(outcome: &MapOutcome) -> Self {
         let oldest_s = outcome.takeover.as_ref().map_or(0.0, |takeover| takeover.oldest_lost_s);
         Self { count: lost_writes(&outcome.figures), oldest_s }
     }
@@ -180,25 +178,25 @@ pub fn lost_writes(figures: &Figures) -> f64 {
 }
 
 /// Returns whether a run without a cut has lost about as many writes as this one, and had two primaries for about as long.
-pub(super) fn is_as_bad(usual: &Outcome, outcome: &Outcome) -> bool {
-    outcome.harm.iter().all(|harm| match harm {
+pub(super) fn is_as_bad(usual: &MapOutcome, outcome: &MapOutcome) -> bool {
+    outcome.harm.iter().all(|harm| match harm.kind() {
         _ if !usual.harm.contains(harm) => false,
-        MapHarm::LostWrites => loses_as_much(usual, LostWrites::of(outcome)),
-        MapHarm::SplitBrain => has_as_much(usual, FigureKind::SplitBrain, outcome.figures.split_brain.value),
+        Harm::WrongData => loses_as_much(usual, LostWrites::of(outcome)),
+        Harm::SplitBrain => has_as_much(usual, FigureKind::SplitBrain, outcome.figures.split_brain.value),
         _ => false,
     })
 }
 
 /// Returns whether a run without a cut has lost about as many writes, and about as old ones. The old leader can lose many writes after
 /// its loss. By their count alone, they would hide the older writes that the cut had kept from the standbys.
-fn loses_as_much(usual: &Outcome, lost: LostWrites) -> bool {
+fn loses_as_much(usual: &MapOutcome, lost: LostWrites) -> bool {
     let usual = LostWrites::of(usual);
     lost.count <= USUAL_SPREAD * usual.count + f64::from(LAST_WRITES)
         && lost.oldest_s <= USUAL_SPREAD * usual.oldest_s + LAST_SECONDS
 }
 
 /// Returns whether a run without a cut has about this value in a figure, or more.
-fn has_as_much(usual: &Outcome, kind: FigureKind, value: Option<f64>) -> bool {
+fn has_as_much(usual: &MapOutcome, kind: FigureKind, value: Option<f64>) -> bool {
     let Some((_, figure)) = usual.figures.all().find(|(other, _)| *other == kind) else { return false };
     let (Some(value), Some(usual_value)) = (value, figure.value) else { return false };
     usual_value > 0.0 && value <= USUAL_SPREAD * usual_value + 1.0
@@ -311,8 +309,9 @@ mod tests {
     #[test]
     fn an_outage_is_usual_up_to_a_quarter_longer_than_without_a_cut() {
         let cluster = patroni();
-        let times = Times::of(&cluster, None);
-        let usual = UsualFailover(vec![Outcome::of(run_with_an_outage(20.0, 15.0), &cluster, times, None)]);
+        let times = RunTimes::of(&cluster, None);
+        let usual =
+            UsualFailover(vec![MapOutcome::of(run_with_an_outage(20.0, 15.0), &cluster, times, None)]);
         let harm_of = |outage_s: f64| {
             let mut result = run_with_an_outage(outage_s, 15.0);
             result.steps = vec![StepRecord {
@@ -327,6 +326,6 @@ mod tests {
             usual.judge(result, &[], &cluster, times, None).harm
         };
         assert!(harm_of(24.0).is_empty());
-        assert_eq!(harm_of(26.0), [MapHarm::LongOutage]);
+        assert_eq!(harm_of(26.0), [CutHarm::new(Harm::Outage)]);
     }
 }

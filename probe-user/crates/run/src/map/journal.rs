@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Layout, LeaderIs, LeaderLoss, Outcome, SeenFlow, Shape, Tier, Times};
+use super::{CutHarm, Layout, LeaderIs, LeaderLoss, MapOutcome, SeenFlow, Shape, Tier};
+use crate::policy_run::RunTimes;
 use crate::{
     folder::ResultKind,
     journal::{self, JournalError},
@@ -55,7 +56,7 @@ pub struct MapSettings {
     /// The number of labs that the map uses at the same time.
     pub labs: u32,
     /// The times of each run.
-    pub times: Times,
+    pub times: RunTimes,
     /// How the tier `failovers` takes the leader away. Missing for a map from before that tier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader_loss: Option<LeaderLoss>,
@@ -87,9 +88,9 @@ pub struct MapTrial {
     /// What the cut stopped. It has no links if the run only took the leader away.
     pub shape: Shape,
     /// The times of the run.
-    pub times: Times,
+    pub times: RunTimes,
     /// What the run showed. `null` if netsplit could not make or judge the run, or if it was invalid.
-    pub outcome: Option<Outcome>,
+    pub outcome: Option<MapOutcome>,
     /// Why the run has no outcome.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
@@ -104,12 +105,12 @@ pub struct MapTrial {
 
 impl MapTrial {
     /// Returns the outcome, if the run shows that the cluster took writes again while its faults lasted.
-    pub fn recovered(&self) -> Option<&Outcome> {
-        self.decided().filter(|outcome| !outcome.harm.contains(&super::MapHarm::OutageUntilHealed))
+    pub fn recovered(&self) -> Option<&MapOutcome> {
+        self.decided().filter(|outcome| !outcome.harm.contains(&CutHarm::OUTAGE_UNTIL_HEALED))
     }
 
     /// Returns the outcome, if the run shows what its cut does.
-    pub fn decided(&self) -> Option<&Outcome> {
+    pub fn decided(&self) -> Option<&MapOutcome> {
         self.outcome.as_ref().filter(|outcome| outcome.is_decided())
     }
 

@@ -1,16 +1,20 @@
 //! What a run of a map showed: its harms, or that the cluster survived, or why that is unknown.
 //!
 //! For example, a run cuts the leader of three nodes from both others for 40 s. A standby leads after 22 s, and clients can write
-//! again after 25 s. The limit of an outage is 20 s. The outcome has a failover, and the harm [`MapHarm::LongOutage`].
+//! again after 25 s. The limit of an outage is 20 s. The outcome has a failover, and the harm `long-outage`.
 //!
-//! If the cut ends after 21 s, the same outage is [`MapHarm::OutageUntilHealed`], and the failover is a late one.
+//! If the cut ends after 21 s, the same outage is `outage-until-healed`, and the failover is a late one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
-use super::{Takeover, Times, limits, reasons::Explanation};
+use super::{CutHarm, Takeover, limits, reasons::HarmExplanation};
+use crate::{
+    migration::worst_first,
+    policy_run::{RunTimes, limits::of_other_figures},
+};
 use netsplit_check::{
     causes::Advice,
     verdict::{Criterion, RunResult, StepDoes, figures::all_rows},
@@ -19,54 +23,13 @@ use netsplit_history::{Accepted, Figures, Harm, OutageEnd, WRITE_PAUSE};
 use netsplit_protocol::events::Watched;
 use netsplit_spec::{accept::Limit, cluster::Inventory};
 
-/// The kinds of harm, the worst first. All verbs have this order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum MapHarm {
-    /// Acknowledged writes of any client were lost. Or writes are on only some nodes, or broke `stored_twice` or `failed_but_stored`.
-    LostWrites,
-    /// The cluster did not become healthy after the cut.
-    NoRecovery,
-    /// Two nodes were writable, or held a virtual address, at the same time.
-    SplitBrain,
-    /// Clients could not write for longer than is acceptable, and that lasted until the cut ended.
-    OutageUntilHealed,
-    /// Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it. Or they lost
-    /// the cluster again and again, or their writes broke `latency`.
-    LongOutage,
-    /// One place could not write while another one could.
-    Stranded,
-    /// The standbys broke a limit: reads were too old or had no answer, or writes reached no standby.
-    StaleReads,
-}
-
-impl MapHarm {
-    /// Returns the harm of a broken limit. An outage lasted `until_healed`, or ended under the cut.
-    fn of(severity: Harm, until_healed: bool) -> Self {
-        match severity {
-            Harm::WrongData => Self::LostWrites,
-            Harm::NoRecovery => Self::NoRecovery,
-            Harm::SplitBrain => Self::SplitBrain,
-            Harm::Outage if until_healed => Self::OutageUntilHealed,
-            Harm::Outage => Self::LongOutage,
-            Harm::PartialOutage => Self::Stranded,
-            Harm::Unreplicated | Harm::StaleReads => Self::StaleReads,
-        }
-    }
-}
-
-/// Reads harms, and sorts them. An older map has them in another order.
-fn worst_first<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<MapHarm>, D::Error> {
-    Ok(BTreeSet::deserialize(deserializer)?.into_iter().collect())
-}
-
 /// What a run showed.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts, and fields of JSON")]
-pub struct Outcome {
+pub struct MapOutcome {
     /// The harms that netsplit saw, the worst first.
     #[serde(deserialize_with = "worst_first")]
-    pub harm: Vec<MapHarm>,
+    pub harm: Vec<CutHarm>,
     /// Why the run does not show what its cut does. Missing if it shows that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub doubt: Option<String>,
@@ -89,7 +52,7 @@ pub struct Outcome {
     pub advice: Vec<Advice>,
     /// The harms that began only after the cut had ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "worst_first")]
-    pub after_healing: Vec<MapHarm>,
+    pub after_healing: Vec<CutHarm>,
     /// Who had opened the connections that the cut hit. Missing unless either node can open them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub opened_by: Vec<String>,
@@ -98,19 +61,19 @@ pub struct Outcome {
     pub takeover: Option<Takeover>,
     /// The harms that `harm` lacks for that reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub usual_harm: Vec<MapHarm>,
+    pub usual_harm: Vec<CutHarm>,
     /// The keys of the limits in the inventory's `[accept]` that the loss of the leader has broken, also if `harm` lacks that.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub broken_limits: Vec<String>,
 }
 
 /// A test whether the loss of the leader does the harm of a criterion also without a cut.
-type IsUsual<'a> = dyn Fn(&Criterion<'_>, MapHarm) -> bool + 'a;
+type IsUsual<'a> = dyn Fn(&Criterion<'_>, CutHarm) -> bool + 'a;
 
-impl Outcome {
+impl MapOutcome {
     /// Returns what a run with a verdict showed. The run had the limits of `times`. The cut was on the `lo` of the machine `cut_inside`, so
     /// that it hit the client there itself.
-    pub fn of(result: RunResult, cluster: &Inventory, times: Times, cut_inside: Option<&str>) -> Self {
+    pub fn of(result: RunResult, cluster: &Inventory, times: RunTimes, cut_inside: Option<&str>) -> Self {
         Self::beyond(&|_, _| false, result, cluster, times, cut_inside)
     }
 
@@ -119,13 +82,14 @@ impl Outcome {
         is_usual: &IsUsual<'_>,
         mut result: RunResult,
         cluster: &Inventory,
-        times: Times,
+        times: RunTimes,
         cut_inside: Option<&str>,
     ) -> Self {
         apply_limits_of_the_map(&mut result, cluster, times, cut_inside);
-        let findings = Findings::of(&result, is_usual);
+        let findings = HarmfulCriteria::of(&result, is_usual);
         let harm = findings.harm();
-        let Explanation { reasons, advice } = Explanation::of(findings.shown.values().flatten(), &result);
+        let HarmExplanation { reasons, advice } =
+            HarmExplanation::of(findings.shown.values().flatten(), &result);
         let late_harm = harm.iter().filter(|harm| is_after_healing(began_s(**harm, &result), &result));
         Self {
             after_healing: late_harm.copied().collect(),
@@ -144,6 +108,10 @@ impl Outcome {
             usual_harm: findings.usual_damage.into_iter().collect(),
             broken_limits: Vec::new(),
         }
+    }
+
+    pub fn has_harm(&self, kind: Harm) -> bool {
+        self.harm.iter().any(|harm| harm.kind() == kind)
     }
 
     pub(super) fn has_only_late_harm(&self) -> bool {
@@ -173,23 +141,27 @@ impl Outcome {
 
 /// The criteria of a run that show harm, divided into usual harm and the harm of the cut.
 #[derive(Default)]
-struct Findings<'r> {
+struct HarmfulCriteria<'r> {
     /// The criteria that show each harm of the cut: first the [damage], then the broken ones.
-    shown: BTreeMap<MapHarm, Vec<Criterion<'r>>>,
+    shown: BTreeMap<CutHarm, Vec<Criterion<'r>>>,
     /// The broken criteria whose harm is not usual.
     broken: Vec<Criterion<'r>>,
     /// Whether usual harm has broken a criterion.
     has_usual_breach: bool,
     /// The harms of the [damage] that is usual.
-    usual_damage: BTreeSet<MapHarm>,
+    usual_damage: BTreeSet<CutHarm>,
 }
 
-impl<'r> Findings<'r> {
+impl<'r> HarmfulCriteria<'r> {
     fn of(result: &'r RunResult, is_usual: &IsUsual<'_>) -> Self {
         let until_healed = result.figures.outage.accepted == Accepted::No && outage_reaches_the_end(result);
+        let harm_of = |criterion: &Criterion<'_>| match criterion.harm() {
+            Harm::Outage if until_healed => CutHarm::OUTAGE_UNTIL_HEALED,
+            kind => CutHarm::new(kind),
+        };
         let mut findings = Self::default();
         for criterion in damage(&result.figures) {
-            let harm = MapHarm::of(criterion.harm(), until_healed);
+            let harm = harm_of(&criterion);
             if is_usual(&criterion, harm) {
                 findings.usual_damage.insert(harm);
             } else {
@@ -197,7 +169,7 @@ impl<'r> Findings<'r> {
             }
         }
         for criterion in result.harm() {
-            let harm = MapHarm::of(criterion.harm(), until_healed);
+            let harm = harm_of(&criterion);
             if is_usual(&criterion, harm) {
                 findings.has_usual_breach = true;
             } else {
@@ -209,7 +181,7 @@ impl<'r> Findings<'r> {
     }
 
     /// Returns the harms of the cut, the worst first.
-    fn harm(&self) -> Vec<MapHarm> {
+    fn harm(&self) -> Vec<CutHarm> {
         self.shown.keys().copied().collect()
     }
 
@@ -238,10 +210,10 @@ fn damage(figures: &Figures) -> impl Iterator<Item = Criterion<'_>> {
 fn apply_limits_of_the_map(
     result: &mut RunResult,
     cluster: &Inventory,
-    times: Times,
+    times: RunTimes,
     cut_inside: Option<&str>,
 ) {
-    for (kind, most) in limits::of_other_figures(cluster, times) {
+    for (kind, most) in of_other_figures(cluster, times) {
         result.figures.limit_by_default(kind, most);
     }
     if Limit::STRANDED.in_force(&cluster.accept).is_none() {
@@ -283,16 +255,16 @@ fn outage_reaches_the_end(result: &RunResult) -> bool {
 }
 
 /// Returns the earliest second at which a harm can have begun, if that is known.
-fn began_s(harm: MapHarm, result: &RunResult) -> Option<f64> {
+fn began_s(harm: CutHarm, result: &RunResult) -> Option<f64> {
     let metrics = &result.metrics;
-    match harm {
+    match harm.kind() {
         // A write is lost only when another node leads without it.
-        MapHarm::LostWrites => {
+        Harm::WrongData => {
             let first_s = result.losses.iter().map(|loss| loss.from_s).reduce(f64::min)?;
             Some(metrics.new_leader_s.map_or(first_s, |led_s| led_s.max(first_s)))
         }
-        MapHarm::SplitBrain => Some(metrics.two_writable_primaries.as_ref()?.first()?.from_s),
-        MapHarm::LongOutage if result.figures.outage.accepted == Accepted::No => {
+        Harm::SplitBrain => Some(metrics.two_writable_primaries.as_ref()?.first()?.from_s),
+        Harm::Outage if !harm.is_until_healed() && result.figures.outage.accepted == Accepted::No => {
             Some(result.phases.first()?.from_s)
         }
         _ => None,
@@ -316,12 +288,12 @@ fn judge_places(result: &mut RunResult, cut_inside: Option<&str>) {
 
 /// Returns why something else than the cut may have done this harm. A busy machine makes clients wait, too. It is no excuse for lost
 /// writes or two primaries.
-fn other_cause(harm: &[MapHarm], result: &RunResult, is_idle: bool) -> Option<String> {
-    if harm.contains(&MapHarm::LostWrites) || harm.contains(&MapHarm::SplitBrain) {
+fn other_cause(harm: &[CutHarm], result: &RunResult, is_idle: bool) -> Option<String> {
+    if harm.iter().any(|harm| matches!(harm.kind(), Harm::WrongData | Harm::SplitBrain)) {
         return None;
     }
     let has_only_short_outages =
-        harm == [MapHarm::LongOutage] && result.figures.outage.accepted != Accepted::No;
+        harm == [CutHarm::new(Harm::Outage)] && result.figures.outage.accepted != Accepted::No;
     let why = if is_idle {
         "the cluster did not serve all clients, although the cut hit none of its packets"
     } else if has_only_short_outages && has_gap_of_a_client(result) {
@@ -347,15 +319,6 @@ mod tests {
     use netsplit_stories::Story;
 
     #[test]
-    fn harm_has_the_order_of_severity_also_in_a_stored_map() {
-        use Harm::{NoRecovery, Outage, PartialOutage, SplitBrain, StaleReads, Unreplicated, WrongData};
-        let all = [WrongData, NoRecovery, SplitBrain, Outage, PartialOutage, Unreplicated, StaleReads];
-        assert!(all.is_sorted() && all.map(|severity| MapHarm::of(severity, true)).is_sorted());
-        let stored = worst_first(serde_json::json!(["split-brain", "no-recovery"])).unwrap();
-        assert_eq!(stored, [MapHarm::NoRecovery, MapHarm::SplitBrain]);
-    }
-
-    #[test]
     fn an_outage_has_the_worse_harm_if_it_lasts_until_the_cut_ends() {
         let cluster = patroni();
         let healed_at = |from_s| {
@@ -370,13 +333,13 @@ mod tests {
                 error: None,
                 action: None,
             }];
-            Outcome::of(result, &cluster, Times::of(&cluster, None), None)
+            MapOutcome::of(result, &cluster, RunTimes::of(&cluster, None), None)
         };
         let long_cut = healed_at(40.0);
-        assert_eq!(long_cut.harm, [MapHarm::LongOutage]);
+        assert_eq!(long_cut.harm, [CutHarm::new(Harm::Outage)]);
         assert!(long_cut.fails_over_under_the_cut());
         let short_cut = healed_at(21.0);
-        assert_eq!(short_cut.harm, [MapHarm::OutageUntilHealed]);
+        assert_eq!(short_cut.harm, [CutHarm::OUTAGE_UNTIL_HEALED]);
         assert!(short_cut.has_late_failover);
     }
 
@@ -385,18 +348,22 @@ mod tests {
         let scenario =
             Scenario::parse("s.toml", "s", "title = 't'\nexpect = []\n[[step]]\nwait = '1s'").unwrap();
         for (harm, is_idle, is_slow, is_in_doubt) in [
-            (MapHarm::Stranded, true, false, true),
-            (MapHarm::Stranded, false, true, false),
-            (MapHarm::LongOutage, false, true, true),
-            (MapHarm::LongOutage, false, false, false),
-            (MapHarm::LostWrites, true, true, false),
+            (Harm::PartialOutage, true, false, true),
+            (Harm::PartialOutage, false, true, false),
+            (Harm::Outage, false, true, true),
+            (Harm::Outage, false, false, false),
+            (Harm::WrongData, true, true, false),
         ] {
             let mut story = Story::healthy().applied(0.0, "pg1").writing(-8.0, 30.0);
             if is_slow {
                 story = story.gap(5.0, Some(10.0), GapCause::Client, &app());
             }
             let result = RunResult::of("1", &scenario, &story.over(31.0, 1, None).events);
-            assert_eq!(other_cause(&[harm], &result, is_idle).is_some(), is_in_doubt, "{harm:?}");
+            assert_eq!(
+                other_cause(&[CutHarm::new(harm)], &result, is_idle).is_some(),
+                is_in_doubt,
+                "{harm:?}"
+            );
         }
     }
 }

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use super::{MapSettings, Tier, Times, runs::Runs};
+use super::{MapSettings, Tier, runs::Runs};
+use crate::policy_run::RunTimes;
 
 /// What a run needs beside its steps, before one is measured: observers, clients, the recovery, reports, and the lab.
 const AROUND_S: u64 = 15;
@@ -58,7 +59,7 @@ impl Pace {
 }
 
 /// Returns the mean time of a run. The guess counts as one run for each lab, so that the first runs do not decide alone.
-fn mean_run_s(tier: Tier, begun: &[&Runs], times: Times, labs: f64) -> f64 {
+fn mean_run_s(tier: Tier, begun: &[&Runs], times: RunTimes, labs: f64) -> f64 {
     // The tier `failovers` holds its cut before the loss of the leader, and again after it.
     let holds = if tier == Tier::Failovers { 2 } else { 1 };
     let guess_s = (holds * times.hold_s + times.after_s + AROUND_S) as f64;

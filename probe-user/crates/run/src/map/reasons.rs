@@ -12,14 +12,14 @@ const LATE_SHARE: f64 = 0.75;
 
 /// The reasons and the advice for all harms of a run.
 #[derive(Default)]
-pub(super) struct Explanation {
+pub(super) struct HarmExplanation {
     /// Each reason once.
     pub(super) reasons: Vec<String>,
     /// The first advice for each setting.
     pub(super) advice: Vec<Advice>,
 }
 
-impl Explanation {
+impl HarmExplanation {
     /// Explains these criteria of a run, in their order.
     pub(super) fn of<'c>(criteria: impl Iterator<Item = &'c Criterion<'c>>, result: &RunResult) -> Self {
         let mut explanation = Self::default();
@@ -29,7 +29,7 @@ impl Explanation {
         explanation
     }
 
-    fn add(&mut self, reason: Reason) {
+    fn add(&mut self, reason: HarmReason) {
         if !self.reasons.contains(&reason.because) {
             self.reasons.push(reason.because);
         }
@@ -42,12 +42,12 @@ impl Explanation {
 }
 
 /// One reason of a harm, with the settings that would change it.
-struct Reason {
+struct HarmReason {
     because: String,
     advice: Vec<Advice>,
 }
 
-impl Reason {
+impl HarmReason {
     /// Makes a sentence of these words. It has no advice.
     fn plain(words: String) -> Self {
         Self { because: sentence(words) + ".", advice: Vec::new() }
@@ -62,28 +62,28 @@ impl Reason {
 }
 
 /// Returns what the run's account says of a criterion that shows harm.
-fn explain(criterion: &Criterion<'_>, result: &RunResult) -> Vec<Reason> {
+fn explain(criterion: &Criterion<'_>, result: &RunResult) -> Vec<HarmReason> {
     match criterion {
         Criterion::Figure(row) => explain_figure(row, result),
         Criterion::Recovery => {
-            let mut reasons = vec![Reason::plain(result.grounds.recovery.said.clone())];
+            let mut reasons = vec![HarmReason::plain(result.grounds.recovery.said.clone())];
             reasons.extend(causes_about(Subject::Recovery, result).take(1));
             reasons
         }
         Criterion::NothingLeftBehind | Criterion::FaultLasted => {
-            result.left_behind.iter().map(|left| Reason::plain(format!("left behind: {left}"))).collect()
+            result.left_behind.iter().map(|left| HarmReason::plain(format!("left behind: {left}"))).collect()
         }
     }
 }
 
-fn explain_figure(row: &InWords<'_>, result: &RunResult) -> Vec<Reason> {
+fn explain_figure(row: &InWords<'_>, result: &RunResult) -> Vec<HarmReason> {
     match row.kind {
         FigureKind::LostWrites if let Some(reason) = explain_largest_loss(result) => vec![reason],
         FigureKind::SplitBrain => causes_about(Subject::SplitBrain, result).take(1).collect(),
         FigureKind::Unreplicated => causes_about(Subject::Replication, result).take(1).collect(),
         FigureKind::ReadOutage => causes_about(Subject::Reads, result).take(1).collect(),
         FigureKind::Outage if let Some(application) = result.figures.failed_application() => {
-            let mut reasons = vec![Reason { because: format!("{application}."), advice: Vec::new() }];
+            let mut reasons = vec![HarmReason { because: format!("{application}."), advice: Vec::new() }];
             reasons.extend(causes_about(Subject::Application, result));
             reasons
         }
@@ -91,18 +91,18 @@ fn explain_figure(row: &InWords<'_>, result: &RunResult) -> Vec<Reason> {
             explain_outage(row.figure.limit.unwrap_or_default(), result)
         }
         FigureKind::Stranded => vec![explain_stranded_places(&result.figures)],
-        _ => vec![Reason::plain(format!("{}: {} ({})", row.name, row.value(), row.figure.rests_on))],
+        _ => vec![HarmReason::plain(format!("{}: {} ({})", row.name, row.value(), row.figure.rests_on))],
     }
 }
 
-fn causes_about(subject: Subject, result: &RunResult) -> impl Iterator<Item = Reason> {
-    result.causes.iter().filter(move |cause| cause.about == subject).map(Reason::of_cause)
+fn causes_about(subject: Subject, result: &RunResult) -> impl Iterator<Item = HarmReason> {
+    result.causes.iter().filter(move |cause| cause.about == subject).map(HarmReason::of_cause)
 }
 
 /// Explains the loss with the most writes. `None` if the account has no loss.
-fn explain_largest_loss(result: &RunResult) -> Option<Reason> {
+fn explain_largest_loss(result: &RunResult) -> Option<HarmReason> {
     let loss = result.losses.iter().max_by_key(|loss| loss.clients.values().sum::<u64>())?;
-    Some(Reason {
+    Some(HarmReason {
         because: format!("Acknowledged writes were lost. {}", loss.because),
         advice: loss.changes.clone(),
     })
@@ -110,7 +110,7 @@ fn explain_largest_loss(result: &RunResult) -> Option<Reason> {
 
 /// Explains an outage by its main phase. The setting that helps can belong to what began the outage, and not to that phase. So the
 /// first cause with other advice comes before the phase.
-fn explain_outage(limit: f64, result: &RunResult) -> Vec<Reason> {
+fn explain_outage(limit: f64, result: &RunResult) -> Vec<HarmReason> {
     let phase = main_phase(&result.phases, limit);
     let advice_of_phase = phase.map_or(&[][..], |phase| &phase.changes);
     let cause = result.causes.iter().find(|cause| {
@@ -118,10 +118,10 @@ fn explain_outage(limit: f64, result: &RunResult) -> Vec<Reason> {
     });
     let mut reasons = Vec::new();
     if let Some(cause) = cause {
-        reasons.push(Reason::of_cause(cause));
+        reasons.push(HarmReason::of_cause(cause));
     }
     if let Some(phase) = phase {
-        reasons.push(Reason { because: phase.because.clone(), advice: phase.changes.clone() });
+        reasons.push(HarmReason { because: phase.because.clone(), advice: phase.changes.clone() });
     }
     reasons
 }
@@ -138,11 +138,11 @@ fn longest<'p>(phases: impl Iterator<Item = &'p Phase>) -> Option<&'p Phase> {
     phases.max_by(|a, b| (a.to_s - a.from_s).total_cmp(&(b.to_s - b.from_s)))
 }
 
-fn explain_stranded_places(figures: &Figures) -> Reason {
+fn explain_stranded_places(figures: &Figures) -> HarmReason {
     let stranded = figures.places.iter().filter(|place| place.stranded > 0.0);
     let places: Vec<_> =
         stranded.map(|place| format!("at {} for {:.0} s", place.name, place.stranded)).collect();
-    Reason::plain(format!(
+    HarmReason::plain(format!(
         "In this run, clients could not write {}, while those elsewhere could",
         places.join(", ")
     ))

@@ -7,16 +7,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    End, Layout, LeaderLoss, MapHarm, MapJournalEntry, MapTrial, Outcome, SeenFlow, Shape, Survey, Tier,
-    Times,
+    CutHarm, End, Layout, LeaderLoss, MapJournalEntry, MapOutcome, MapTrial, SeenFlow, Shape, Survey, Tier,
     finding::has_unaccepted_harm,
     journal::{last_settings, surveyed},
     runs::Runs,
-    search::Search,
+    search::MapSearch,
     sets::contains,
     winners::Winner,
 };
 use crate::hunt::CutAction;
+use crate::policy_run::RunTimes;
 use netsplit_protocol::events::Environment;
 
 /// What a map tried and found.
@@ -34,7 +34,7 @@ pub struct MapResult {
     /// The number of labs that the map last used at the same time.
     pub labs: u32,
     /// The times with which the map last began. Each run has its own.
-    pub times: Option<Times>,
+    pub times: Option<RunTimes>,
     /// The machines, with their roles when netsplit watched them.
     pub machines: Layout,
     /// The kinds of connections that netsplit saw.
@@ -92,7 +92,7 @@ pub struct CutResult {
     /// The same cut exactly, by the places in `machines`.
     pub shape: Shape,
     /// The harms of all its runs, the worst first. It is empty if the cluster survives the cut, and `null` if that is unknown.
-    pub harm: Option<Vec<MapHarm>>,
+    pub harm: Option<Vec<CutHarm>>,
     /// Whether its runs showed different harms.
     pub runs_differ: bool,
     /// Whether it cuts links, and has a harm that no part of it was seen to have.
@@ -112,7 +112,7 @@ pub struct CutResult {
 pub struct NextFailover {
     /// The harms beyond those of the same loss without a cut, the worst first. It is empty if no run had one, and `null` if too few runs
     /// have a result to say that.
-    pub harm: Option<Vec<MapHarm>>,
+    pub harm: Option<Vec<CutHarm>>,
     /// Its runs, in the order in which they ended.
     pub runs: Vec<MapTrial>,
     /// Whether it has harm, and the cluster's own tools showed nothing under the cut.
@@ -167,7 +167,7 @@ impl MapResult {
         let (Some(survey), Some(settings)) = (surveyed(entries), last_settings(entries)) else {
             return result;
         };
-        let (search, layout) = (Search::of(survey, settings, entries), &survey.machines);
+        let (search, layout) = (MapSearch::of(survey, settings, entries), &survey.machines);
         for (tier, cuts) in &search.tiers {
             if search.is_complete(*tier) {
                 result.complete.push(*tier);
@@ -257,7 +257,7 @@ impl CutResult {
         Some(Self { id, tier: Tier::Failovers, needs_more_runs: harm.is_none(), harm, runs, ..self.clone() })
     }
 
-    pub fn harms(&self) -> &[MapHarm] {
+    pub fn harms(&self) -> &[CutHarm] {
         self.harm.as_deref().unwrap_or_default()
     }
 
@@ -266,7 +266,7 @@ impl CutResult {
     }
 
     /// Returns the run that shows the worst harm, and among those the most harms. Without harm, that with the longest wait.
-    pub fn worst_run(&self) -> Option<(&MapTrial, &Outcome)> {
+    pub fn worst_run(&self) -> Option<(&MapTrial, &MapOutcome)> {
         let decided = self.runs.iter().filter_map(|run| Some((run, run.decided()?)));
         if self.is_survived() {
             return decided

@@ -9,7 +9,7 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    End, Flow, JOURNAL, Layout, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape, Survey,
+    End, Flow, JOURNAL, Layout, MapJournalEntry, MapOutcome, MapResult, MapSettings, MapTrial, Shape, Survey,
     Surveyed, Tier,
     aim::{Aim, Aimed},
     driver::{has_several_writable_nodes, has_used},
@@ -17,7 +17,7 @@ use super::{
     journal::{last_settings, surveyed},
     read_journal,
     scenario::CutScenario,
-    search::{NextRun, Progress, Search},
+    search::{MapSearch, NextRun, Progress},
 };
 use crate::{
     crew::{
@@ -194,7 +194,7 @@ pub fn run(
     }
     if let Some(survey) = surveyed(journal.entries()).cloned() {
         progress.notice(MapNotice::Planned(&MapResult::of(&id, journal.entries())));
-        let search = Search::of(&survey, settings, journal.entries());
+        let search = MapSearch::of(&survey, settings, journal.entries());
         let shared = Mutex::new(Shared { journal, search, begun: 0, progress, broken: None });
         let map = Map { settings, survey: &survey, directory, stop, began, shared };
         search::work(&map, pools);
@@ -218,7 +218,7 @@ struct Map<'m> {
 /// The state that all workers share.
 struct Shared<'s> {
     journal: Journal<MapJournalEntry>,
-    search: Search<'s>,
+    search: MapSearch<'s>,
     /// The number of the last run that began.
     begun: usize,
     progress: &'s mut dyn MapListener,
@@ -265,7 +265,7 @@ impl<'m> Map<'m> {
 impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
     type Trial = MapTrial;
     /// With the text of a scenario that repeats the run.
-    type Outcome = (Outcome, String);
+    type Outcome = (MapOutcome, String);
 
     const NAME: &'static str = "map";
 
@@ -319,7 +319,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         &self,
         pool: &mut (dyn MapPool + 'p),
         trial: &MapTrial,
-    ) -> Result<(Outcome, String), NoOutcome> {
+    ) -> Result<(MapOutcome, String), NoOutcome> {
         let earlier = self.shared().search.runs(trial.tier, &trial.shape).decided().count();
         let aim = Aim { survey: self.survey, directory: self.directory, stop: self.stop };
         let Aimed { ref layout, ref shape, has_turned, opened_by } = aim.at(pool, trial, earlier)?;
@@ -328,7 +328,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         let cluster = cluster.ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let cut = CutScenario { survey: self.survey, shape, layout, times: trial.times, then };
         let run = TrialRun {
-            scenario: &cut.text(&cluster, None, None),
+            scenario: &cut.draft(&cluster, None, None),
             accept: &cluster.accept,
             directory: self.directory,
             id: &trial.directory,
@@ -351,7 +351,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
             };
             usual.judge(result, &events, &cluster, trial.times, cut_inside)
         } else {
-            Outcome::of(result, &cluster, trial.times, cut_inside)
+            MapOutcome::of(result, &cluster, trial.times, cut_inside)
         };
         outcome.opened_by = opened_by;
         if let Some(takeover) = &mut outcome.takeover {
@@ -371,7 +371,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         {
             outcome.doubt = Some(ELSEWHERE.to_owned());
         }
-        let scenario = cut.text(&cluster, Some(&outcome), environment.as_ref());
+        let scenario = cut.draft(&cluster, Some(&outcome), environment.as_ref()).text();
         let mut shared = self.shared();
         let is_recorded =
             shared.journal.entries().iter().any(|entry| matches!(entry, MapJournalEntry::On(_)));
@@ -381,7 +381,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         Ok((outcome, scenario))
     }
 
-    fn end(&self, mut trial: MapTrial, outcome: Result<(Outcome, String), NoOutcome>, took: Duration) {
+    fn end(&self, mut trial: MapTrial, outcome: Result<(MapOutcome, String), NoOutcome>, took: Duration) {
         trial.took_s = took.as_secs_f64();
         trial.has_begun = outcome.as_ref().err().is_none_or(|why| why.cause == Cause::Unjudged);
         match outcome {

@@ -1,6 +1,6 @@
 //! Decides how many runs a cut needs.
 
-use super::{LeaderIs, MapTrial, Outcome, Shape, Survey, Tier, failover::is_as_bad, winners::Winner};
+use super::{LeaderIs, MapOutcome, MapTrial, Shape, Survey, Tier, failover::is_as_bad, winners::Winner};
 
 /// How many runs of a cut may show nothing, each time that a map begins or continues.
 const MOST_DOUBTS: usize = 3;
@@ -39,7 +39,7 @@ impl Runs {
     }
 
     /// Takes back the runs that did harm only after the healing, and no more than this run without a cut.
-    pub(super) fn take_back(&mut self, usual: &Outcome) {
+    pub(super) fn take_back(&mut self, usual: &MapOutcome) {
         for outcome in self.trials.iter_mut().flat_map(|trial| &mut trial.outcome) {
             if outcome.has_only_late_harm() && is_as_bad(usual, outcome) {
                 outcome.doubt = Some("the same harm came later without a cut, too".to_owned());
@@ -48,7 +48,7 @@ impl Runs {
         }
     }
 
-    pub(super) fn decided(&self) -> impl Iterator<Item = &Outcome> {
+    pub(super) fn decided(&self) -> impl Iterator<Item = &MapOutcome> {
         self.trials.iter().filter_map(MapTrial::decided)
     }
 
@@ -61,11 +61,11 @@ impl Runs {
             if self.may_be_a_split_vote() { CLOSE_CALLS } else { 2 }
         } else if tier == Tier::Failovers {
             if can_turn || !self.never_led(shape, survey).is_empty() { CLOSE_CALLS } else { 1 }
-        } else if shape.isolates_leader(&survey.machines) && self.decided().any(Outcome::is_calm) {
+        } else if shape.isolates_leader(&survey.machines) && self.decided().any(MapOutcome::is_calm) {
             LONE_LEADER_RUNS
         } else if has_stranded || can_turn {
             CLOSE_CALLS
-        } else if self.decided().all(Outcome::is_calm) {
+        } else if self.decided().all(MapOutcome::is_calm) {
             1
         } else {
             2

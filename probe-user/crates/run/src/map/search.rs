@@ -13,16 +13,17 @@ use std::{
 };
 
 use super::{
-    LeaderLoss, MapHarm, MapJournalEntry, MapSettings, MapTrial, Outcome, Shape, Survey, Tier, Times,
+    CutHarm, LeaderLoss, MapJournalEntry, MapOutcome, MapSettings, MapTrial, Shape, Survey, Tier,
     cuts::TierCuts,
     failover::UsualFailover,
     pace::Pace,
     runs::{MOST_WITHOUT_CUT, Runs, WITHOUT_CUT},
 };
 use crate::hunt::CutAction;
+use crate::policy_run::RunTimes;
 
 /// The cuts of a map, and their runs.
-pub(super) struct Search<'s> {
+pub(super) struct MapSearch<'s> {
     /// The tier `failovers` has no cuts of its own.
     pub(super) tiers: BTreeMap<Tier, TierCuts>,
     runs: HashMap<Tier, HashMap<Shape, Runs>>,
@@ -34,7 +35,7 @@ pub(super) struct Search<'s> {
 pub(super) struct NextRun {
     pub(super) tier: Tier,
     pub(super) shape: Shape,
-    pub(super) times: Times,
+    pub(super) times: RunTimes,
 }
 
 /// How far a map is with the cuts that it wants.
@@ -78,7 +79,7 @@ struct Turn {
     is_without_leader_loss: bool,
 }
 
-impl<'s> Search<'s> {
+impl<'s> MapSearch<'s> {
     /// Returns the search after the runs of this journal.
     pub(super) fn of(survey: &'s Survey, settings: &'s MapSettings, entries: &[MapJournalEntry]) -> Self {
         let tiers = Tier::EACH.map(|tier| (tier, survey.cuts(tier))).into();
@@ -238,7 +239,7 @@ impl<'s> Search<'s> {
     }
 
     /// Returns the times of a task's next run.
-    fn times(&self, task: Task<'_>) -> Times {
+    fn times(&self, task: Task<'_>) -> RunTimes {
         let mut times = self.settings.times;
         if task.is_compared() {
             times = self.usual_failover().times(times);
@@ -266,7 +267,7 @@ impl<'s> Search<'s> {
     }
 
     /// Takes back the failovers under a cut whose late harm this run without a cut has shown, too.
-    fn take_back_usual_harm(&mut self, usual: &Outcome) {
+    fn take_back_usual_harm(&mut self, usual: &MapOutcome) {
         for (shape, runs) in self.runs.entry(Tier::Failovers).or_default() {
             if *shape != Shape::NO_CUT {
                 runs.take_back(usual);
@@ -285,7 +286,7 @@ impl<'s> Search<'s> {
         late.flat_map(|outcome| &outcome.harm).any(|harm| !self.came_without_cut(*harm))
     }
 
-    fn came_without_cut(&self, harm: MapHarm) -> bool {
+    fn came_without_cut(&self, harm: CutHarm) -> bool {
         let mut usual = self.without_cut().trials.iter().filter_map(MapTrial::recovered);
         usual.any(|outcome| outcome.harm.contains(&harm))
     }
@@ -342,10 +343,10 @@ mod tests {
             for_s: None,
             tiers: vec![Tier::Links],
             labs: 1,
-            times: Times { outage_s: 20, hold_s: 20, after_s: 4, recovery_s: 60 },
+            times: RunTimes { outage_s: 20, hold_s: 20, after_s: 4, recovery_s: 60 },
             leader_loss: None,
         };
-        let mut search = Search::of(&survey, &settings, &[]);
+        let mut search = MapSearch::of(&survey, &settings, &[]);
         let NextRun { tier, shape, times } = search.begin().unwrap();
         assert_eq!(shape.in_words(&survey), "leader ✂ all others");
         search.end(MapTrial {

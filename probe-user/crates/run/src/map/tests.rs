@@ -5,17 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use super::{
-    End, Flow, Layout, LeaderIs, Link, Machine, MachineRole, SeenFlow, Shape, Survey, Tier, Times,
+    End, Flow, Layout, LeaderIs, Link, Machine, MachineRole, SeenFlow, Shape, Survey, Tier,
     flows::{Flows, Phase},
     scenario::CutScenario,
     sets::{canonical, centre, contains, link},
 };
+use crate::policy_run::RunTimes;
 use crate::{made_up::system, trial_scenario::prepare};
 use MachineRole::{Follower, Leader, Proxy, Standby, Store, Sync};
 use netsplit_check::{causes::PhaseState, verdict::RunResult};
 use netsplit_history::Figure;
 use netsplit_protocol::agent::{Connection, Side, Transport};
-use netsplit_scenario::Scenario;
+use netsplit_scenario::{Scenario, draft::policy_text};
 use netsplit_spec::{
     cluster::{Inventory, Node, Observer, Sites, Target},
     policy::{Roles, Targets, resolve},
@@ -155,7 +156,7 @@ fn a_tier_that_is_too_large_says_so_and_begins_with_each_machine_alone() {
 }
 
 /// Returns Patroni on four nodes, with a store on a machine of its own and a proxy that netsplit cannot enter.
-pub(super) fn patroni() -> Inventory {
+pub(crate) fn patroni() -> Inventory {
     let node = |number| {
         format!("[[node]]\nname = 'db{number}'\ntransport = 'ssh:db{number}'\naddress = '10.0.0.{number}'\n")
     };
@@ -290,9 +291,10 @@ fn a_cut_spares_each_port_of_ssh_that_no_server_has() {
     cluster.nodes[0].transport = "ssh:db1:2200".parse().unwrap();
     cluster.nodes[1].transport = "ssh:router:8008".parse().unwrap();
     let survey = survey_of(layout(&cluster, &Roles::led_by(Some("db1"))), Vec::new());
-    let (shape, times) = (&Shape::Links(vec![(0, 1)]), Times::of(&cluster, None));
-    let text = CutScenario { survey: &survey, shape, layout: &survey.machines, times, then: None }
-        .rules(&cluster, "");
+    let (shape, times) = (&Shape::Links(vec![(0, 1)]), RunTimes::of(&cluster, None));
+    let text = policy_text(
+        &CutScenario { survey: &survey, shape, layout: &survey.machines, times, then: None }.rules(&cluster),
+    );
     assert!(text.contains("peer_ports = [22, 2200]"), "{text}");
 }
 
@@ -313,13 +315,14 @@ fn a_scenario_cuts_the_same_kinds_of_machines_whichever_node_leads() {
     let flows =
         [(proxy, leader), (leader, leader), (End::Client, leader), (leader, proxy), (leader, outside)];
     let survey = survey_of(first.clone(), flows.map(|(from, to)| flow(from, to, 8008)).into());
-    let (later, times) = (roles("db3", "db1"), Times::of(&cluster, None));
+    let (later, times) = (roles("db3", "db1"), RunTimes::of(&cluster, None));
     let now = layout(&cluster, &later);
     assert!(now.is_like(&first));
     for shape in [Tier::Flows, Tier::Links].into_iter().flat_map(|tier| survey.cuts(tier).shapes) {
-        let text = CutScenario { survey: &survey, shape: &shape, layout: &first, times, then: None }
-            .text(&cluster, None, None);
-        let prepared = prepare(&text, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
+        let draft = CutScenario { survey: &survey, shape: &shape, layout: &first, times, then: None }
+            .draft(&cluster, None, None);
+        let text = draft.text();
+        let prepared = prepare(&draft, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
         let targets = Targets { cluster: Some(&cluster), local: Target::Local };
         let plan = resolve(prepared.policies_on(&cluster)[0], &targets, &later)
             .unwrap_or_else(|error| panic!("{text}: {error}"));
@@ -348,17 +351,18 @@ fn a_switchover_can_bring_the_lead_back_beside_the_same_tags() {
     assert_eq!(now.successor_for(&first).map(|machine| machine.name.as_str()), Some("db2"));
     assert_eq!(first.label(3), "standby (noloadbalance)");
     // No role of a policy means that standby, so the scenario names the machines, and checks the leader.
-    let (survey, times) = (survey_of(first.clone(), Vec::new()), Times::of(&cluster, None));
-    let text = CutScenario {
+    let (survey, times) = (survey_of(first.clone(), Vec::new()), RunTimes::of(&cluster, None));
+    let draft = CutScenario {
         survey: &survey,
         shape: &Shape::Links(vec![(0, 3)]),
         layout: &first,
         times,
         then: None,
     }
-    .text(&cluster, None, None);
-    assert!(text.contains("node = \"db2\"\nwithin") && text.contains("peers = [\"db1\"]"), "{text}");
-    prepare(&text, "one").unwrap();
+    .draft(&cluster, None, None);
+    let text = draft.text();
+    assert!(text.contains("node = \"db2\"\nwritable") && text.contains("peers = [\"db1\"]"), "{text}");
+    prepare(&draft, "one").unwrap();
 }
 
 #[test]
@@ -483,7 +487,7 @@ fn the_standbys_of_a_cascade_are_not_interchangeable() {
 fn a_cut_of_the_port_for_clients_has_a_client_on_its_node() {
     let cluster = system::cluster();
     let roles = Roles::led_by(Some(&cluster.nodes[1].name));
-    let (layout, times) = (&layout(&cluster, &roles), Times::of(&cluster, None));
+    let (layout, times) = (&layout(&cluster, &roles), RunTimes::of(&cluster, None));
     let mut flows = Flows::new(&cluster, layout, None);
     let first = &cluster.nodes[0];
     flows.add(
@@ -495,10 +499,10 @@ fn a_cut_of_the_port_for_clients_has_a_client_on_its_node() {
     assert_eq!(shapes.len(), 12);
     for shape in &shapes {
         let Shape::Flow(Flow { to: End::Machine(place), .. }, _) = *shape else { panic!("{shape:?}") };
-        let text = CutScenario { survey, shape, layout, times, then: Some(super::LeaderLoss::Isolation) }
-            .text(&cluster, None, None);
+        let draft = CutScenario { survey, shape, layout, times, then: Some(super::LeaderLoss::Isolation) }
+            .draft(&cluster, None, None);
         let clients = cluster
-            .with_clients(&prepare(&text, "one").unwrap().scenario().clients)
+            .with_clients(&prepare(&draft, "one").unwrap().scenario().clients)
             .clients_of_run(&roles)
             .unwrap();
         let route = format!("{:?}", clients.last().unwrap().route);

@@ -6,6 +6,7 @@ use crate::{
     compare::{self, ComparisonJournalEntry},
     map::MapJournalEntry,
     recorder::{EVENTS_FILE, read_events},
+    tune::TuningJournalEntry,
 };
 use netsplit_protocol::events::Revision;
 
@@ -23,8 +24,22 @@ pub fn revision_of_map(directory: &Path, journal: &[MapJournalEntry]) -> u32 {
     if written > 0 { written } else { revision_of_last(&runs) }
 }
 
+/// Returns the revision of the command that last worked on a tuning.
+pub fn revision_of_tuning(directory: &Path, entries: &[TuningJournalEntry]) -> u32 {
+    let mut written = None;
+    let mut comparisons = Vec::new();
+    for entry in entries {
+        match entry {
+            TuningJournalEntry::Revision(revision) => written = Some(revision.number),
+            TuningJournalEntry::Comparison { directory: name, .. } => comparisons.push(directory.join(name)),
+            TuningJournalEntry::Begun(_) => {}
+        }
+    }
+    written.unwrap_or_else(|| revision_of_comparisons(&comparisons))
+}
+
 /// Returns the revision of the last run of a tuning, whose comparisons are in these directories.
-pub fn revision_of_comparisons(comparisons: &[PathBuf]) -> u32 {
+fn revision_of_comparisons(comparisons: &[PathBuf]) -> u32 {
     let mut runs = Vec::new();
     for comparison in comparisons {
         // netsplit can have been killed before the comparison wrote anything.

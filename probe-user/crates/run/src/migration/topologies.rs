@@ -2,35 +2,46 @@
 //!
 //! A map needs none of this, because it has always written `protocol` and `all_addresses`. A hunt has always written `protocol`.
 
-use toml_edit::{ArrayOfTables, DocumentMut, Item, value};
-
+use crate::hunt::HuntJournalEntry;
 use netsplit_protocol::events::Revision;
+use netsplit_scenario::draft::{DraftRules, DraftStepKind, ScenarioDraft};
 
-/// Returns a hunt's scenario so that it cuts what it did in this revision. Before, a topology had only the addresses in the inventory.
-pub(crate) fn with_topologies_of(revision: u32, scenario: String) -> String {
-    if revision >= Revision::STRICT_DEFAULTS {
+/// Returns a hunt's scenario so that it cuts what it did when the hunt first began. Before [`Revision::STRICT_DEFAULTS`], a topology had
+/// only the addresses in the inventory.
+pub(crate) fn as_meant_by_hunt(journal: &[HuntJournalEntry], mut scenario: ScenarioDraft) -> ScenarioDraft {
+    let Some(HuntJournalEntry::Begun { revision, .. }) = journal.first() else { return scenario };
+    if *revision >= Revision::STRICT_DEFAULTS {
         return scenario;
     }
-    let Ok(mut file) = scenario.parse::<DocumentMut>() else { return scenario };
-    let steps = file.get_mut("step").and_then(Item::as_array_of_tables_mut);
-    for step in steps.into_iter().flat_map(ArrayOfTables::iter_mut) {
-        let topologies = step.get_mut("topology").and_then(Item::as_array_of_tables_mut);
-        for topology in topologies.into_iter().flat_map(ArrayOfTables::iter_mut) {
-            topology.insert("all_addresses", value(false));
+    for step in &mut scenario.steps {
+        let DraftStepKind::Cut { rules: DraftRules::Own(rules), .. } = &mut step.kind else { continue };
+        for topology in rules.iter_mut().filter(|rule| rule.ends.is_topology()) {
+            topology.all_addresses = Some(false);
         }
     }
-    file.to_string()
+    scenario
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::made_up::hunt::sample;
+    use netsplit_scenario::draft::{DraftEnds, DraftRule};
 
     #[test]
     fn only_the_topologies_of_an_old_hunt_keep_to_the_inventory_s_addresses() {
-        let rule = "[[step]]\n[[step.rule]]\nnode = 'a'\n\n";
-        let scenario = format!("{rule}# Why.\n[[step]]\n[[step.topology]]\nkind = 'ring'\n");
-        assert_eq!(with_topologies_of(0, scenario.clone()), format!("{scenario}all_addresses = false\n"));
-        assert_eq!(with_topologies_of(Revision::STRICT_DEFAULTS, scenario.clone()), scenario);
+        let cut = |ends| {
+            let rules = DraftRules::Own(vec![DraftRule::dropping(ends)]);
+            DraftStepKind::Cut { name: None, must_hit: true, rules }.into()
+        };
+        let ends =
+            [DraftEnds::around("a".to_owned()), DraftEnds::Isolate { node: "a".to_owned(), from: None }];
+        let scenario = ScenarioDraft { steps: ends.map(cut).into(), ..ScenarioDraft::default() };
+        for (number, added) in [(0, "all_addresses = false\n"), (Revision::STRICT_DEFAULTS, "")] {
+            let mut journal = sample();
+            let HuntJournalEntry::Begun { revision, .. } = &mut journal[0] else { panic!("{journal:?}") };
+            *revision = number;
+            assert_eq!(as_meant_by_hunt(&journal, scenario.clone()).text(), scenario.text() + added);
+        }
     }
 }

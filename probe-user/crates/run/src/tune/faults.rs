@@ -1,26 +1,36 @@
 //! The scenarios that measure a goal, and what their runs say of it.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use serde::Serialize;
 
 use super::model::{Candidate, Goal, OLD_PRIMARY_S, real};
 use crate::compare::{Comparison, Factor, Reading, Run, Variant};
 use netsplit_check::verdict::RunVerdict;
-use netsplit_scenario::{PreparedScenario, Scenario};
+use netsplit_scenario::{
+    Condition, PreparedScenario, Scenario,
+    draft::{
+        DraftEnds, DraftException, DraftExpectation, DraftRule, DraftRules, DraftSpan, DraftStep,
+        DraftStepKind, ScenarioDraft,
+    },
+};
+use netsplit_spec::{
+    accept::{Accept, Any, CountLimit, TimeLimit},
+    policy::Role,
+};
 
 /// At so many moments of Patroni's loop, each fault must meet the goal. The first one is the worst that is known.
 pub const MOMENTS: u8 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Fault {
+pub enum PrimaryFault {
     Dead,
     Isolated,
     Interrupted,
 }
 
-impl Fault {
+impl PrimaryFault {
     const ALL: [Self; 3] = [Self::Dead, Self::Isolated, Self::Interrupted];
 
     fn word(self) -> &'static str {
@@ -34,17 +44,17 @@ impl Fault {
 
 /// A fault of the primary at one moment of Patroni's loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct Case {
-    pub fault: Fault,
+pub struct TuningCase {
+    pub fault: PrimaryFault,
     /// From 1.
     pub moment: u8,
 }
 
 /// What one run says of the goal.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Outcome {
+pub struct CaseOutcome {
     #[serde(flatten)]
-    pub case: Case,
+    pub case: TuningCase,
     /// The run's directory, below that of the tuning.
     pub directory: String,
     /// Whether the run met the goal. `None` if it does not show that.
@@ -63,18 +73,18 @@ pub struct Outcome {
     pub reason: Option<String>,
 }
 
-const OFF_THE_NETWORK: &str =
-    r#"{ rule = [{ node = "@leader", direction = "both", protocol = "any", action = "drop" }] }"#;
-
-impl Case {
+impl TuningCase {
     /// Returns all faults at the first so many moments.
     pub fn up_to(moments: u8) -> impl Iterator<Item = Self> {
-        (1..=moments).flat_map(|moment| Fault::ALL.map(|fault| Self { fault, moment }))
+        (1..=moments).flat_map(|moment| PrimaryFault::ALL.map(|fault| Self { fault, moment }))
     }
 
     pub fn factors() -> Vec<Factor> {
         vec![
-            Factor { key: "primary".to_owned(), levels: Fault::ALL.map(|it| it.word().to_owned()).into() },
+            Factor {
+                key: "primary".to_owned(),
+                levels: PrimaryFault::ALL.map(|it| it.word().to_owned()).into(),
+            },
             Factor { key: "moment".to_owned(), levels: (1..=MOMENTS).map(|it| it.to_string()).collect() },
         ]
     }
@@ -88,73 +98,76 @@ impl Case {
     fn delay_s(self, loop_s: f64) -> f64 {
         let step = f64::from(self.moment - 1);
         match self.fault {
-            Fault::Interrupted if self.moment <= 3 => {
+            PrimaryFault::Interrupted if self.moment <= 3 => {
                 [-1.0_f64, -1.5, -0.5][usize::from(self.moment - 1)].rem_euclid(loop_s).abs()
             }
-            Fault::Interrupted => loop_s * (step - 3.0) / 2.0,
+            PrimaryFault::Interrupted => loop_s * (step - 3.0) / 2.0,
             _ => loop_s * (step / f64::from(MOMENTS)).powi(2),
         }
     }
 
     pub fn variant(self, goal: &Goal, settings: &Candidate) -> miette::Result<Variant> {
-        let span = |seconds: f64| format!("\"{:.0}ms\"", (seconds * 1000.0).max(1.0));
-        let delay_s = self.delay_s(real(settings.timings.loop_wait));
-        let patience = span(settings.worst_s().max(goal.outage_s) + 20.0);
-        let failover = |fault: &str| {
-            let steps = format!(
-                "{fault},\n  {{ until = \"writes-back\", within = {patience} }},\n  {{ wait = \"2s\" }}"
-            );
-            (steps, format!("{{ that = \"new-leader\", within = {patience} }}"), span(goal.outage_s))
-        };
-        let (steps, mut expect, outage) = match self.fault {
-            Fault::Dead => failover(r#"{ power_off = true, node = "@leader" }"#),
-            Fault::Isolated => failover(OFF_THE_NETWORK),
-            Fault::Interrupted => (
-                format!("{OFF_THE_NETWORK},\n  {{ wait = {} }},\n  {{ revert = true }},\n  {{ wait = \"retry_timeout + 2s\" }},\n  {{ until = \"writing\", within = {patience} }}", span(goal.survive_s)),
-                r#"{ that = "leader-unchanged" }, { that = "timeline-unchanged" }, { that = "log", lacks = "Demoting self" }"#.to_owned(),
-                "\"any\"".to_owned(),
-            ),
-        };
-        // etcd's election keeps the key longer. That would hide the split brain of a primary that does not lead etcd.
-        if self.fault == Fault::Isolated && settings.election.is_some() {
-            let takeover = span(real(settings.timings.ttl) - delay_s + OLD_PRIMARY_S);
-            expect = format!(
-                r#"{expect}, {{ that = "inside", node = "@leader", writable = false, within = {takeover} }}"#
-            );
-        }
-        let lost = if goal.no_lost_writes { "0" } else { "\"any\"" };
-        let text = format!(
-            r#"title = "The primary is {fault}, {delay_s:.1} s after it has renewed its key"
-step = [
-  {{ until = "leader-renewed", within = "2 * loop_wait + 10s", required = true }},
-  {{ wait = {delay} }},
-  {steps},
-]
-expect = [{expect}]
-
-[accept]
-outage = {outage}
-lost_writes = {lost}
-lost_writes_anywhere = {lost}
-recovery = "any"
-because = "These are the goals of the tuning."
-"#,
-            fault = self.fault.word(),
-            delay = span(delay_s),
-        );
         let name = self.levels().join("-");
-        let prepared = PreparedScenario::new(Scenario::parse(&name, &name, &text)?, Path::new(""))?;
+        let scenario = Scenario::parse(&name, &name, &self.scenario(goal, settings).text())?;
+        let prepared = PreparedScenario::new(scenario, Path::new(""))?;
         Ok(Variant { levels: self.levels(), name, prepared, backend: None })
     }
 
-    fn outcome(self, folder: &str, run: &Run) -> Outcome {
+    fn scenario(self, goal: &Goal, settings: &Candidate) -> ScenarioDraft {
+        let span = |seconds| DraftSpan::Milliseconds(milliseconds(seconds));
+        let delay_s = self.delay_s(real(settings.timings.loop_wait));
+        let patience = span(settings.worst_s().max(goal.outage_s) + 20.0);
+        let mut accept = Accept { recovery: Some(TimeLimit::Any), ..limits(goal) };
+        let fault = match self.fault {
+            PrimaryFault::Dead => DraftStep::power_off_the_leader(),
+            PrimaryFault::Isolated | PrimaryFault::Interrupted => off_the_network(&Role::Leader, Vec::new()),
+        };
+        let mut steps = vec![until_a_renewal(), DraftStep::wait(span(delay_s)), fault];
+        let mut expectations = if self.fault == PrimaryFault::Interrupted {
+            accept.outage = Some(TimeLimit::Any);
+            steps.extend([
+                DraftStep::wait(span(goal.survive_s)),
+                DraftStep::revert(),
+                DraftStep::wait(DraftSpan::Formula("retry_timeout + 2s")),
+                DraftStep::until(Condition::Writing, patience),
+            ]);
+            vec![
+                DraftExpectation::LeaderUnchanged,
+                DraftExpectation::TimelineUnchanged,
+                DraftExpectation::NoDemotion,
+            ]
+        } else {
+            steps.extend([
+                DraftStep::until(Condition::WritesBack, patience),
+                DraftStep::wait(DraftSpan::Seconds(2.0)),
+            ]);
+            vec![DraftExpectation::NewLeader { within: patience }]
+        };
+        // etcd's election keeps the key longer. That would hide the split brain of a primary that does not lead etcd.
+        if self.fault == PrimaryFault::Isolated && settings.election.is_some() {
+            let within = span(real(settings.timings.ttl) - delay_s + OLD_PRIMARY_S);
+            expectations.push(DraftExpectation::LeaderBecomesReadOnly { within });
+        }
+        ScenarioDraft {
+            title: format!(
+                "The primary is {}, {delay_s:.1} s after it has renewed its key",
+                self.fault.word()
+            ),
+            accept,
+            steps,
+            expectations: Some(expectations),
+            ..ScenarioDraft::default()
+        }
+    }
+
+    fn outcome(self, folder: &str, run: &Run) -> CaseOutcome {
         let figures = run.figures.as_ref().filter(|_| run.counts);
         let lost = run.readings.get("lost_anywhere").copied().and_then(Reading::counted);
         // With a failover, only the expectation about the old primary can fail.
         let has_failed_over = figures.is_some_and(|it| it.outage.value.is_some() && !it.outage.at_least);
         let is_demoted_late =
-            self.fault == Fault::Isolated && run.verdict == Some(RunVerdict::Fail) && has_failed_over;
-        Outcome {
+            self.fault == PrimaryFault::Isolated && run.verdict == Some(RunVerdict::Fail) && has_failed_over;
+        CaseOutcome {
             case: self,
             is_demoted_late,
             directory: format!("{folder}/{}", run.directory),
@@ -172,7 +185,7 @@ because = "These are the goals of the tuning."
                 .and_then(|it| it.lost_writes.value),
             split_brain_s: figures.and_then(|it| it.split_brain.value),
             reason: match (self.fault, run.verdict) {
-                (Fault::Interrupted, Some(RunVerdict::Fail)) => {
+                (PrimaryFault::Interrupted, Some(RunVerdict::Fail)) => {
                     Some("the interruption demoted the primary".to_owned())
                 }
                 _ if is_demoted_late => {
@@ -188,33 +201,58 @@ because = "These are the goals of the tuning."
 ///
 /// With `leaders_together`, it cuts etcd's leader and demands a new primary. So it cannot pass if the leaders are apart.
 pub fn confirmation(goal: &Goal, leaders_together: bool, more_ssh_ports: &[u16]) -> String {
-    let ssh = [22].iter().chain(more_ssh_ports).map(u16::to_string).collect::<Vec<_>>().join(", ");
-    let lost = if goal.no_lost_writes { "0" } else { "\"any\"" };
-    let outage_ms = (goal.outage_s * 1000.0).max(1.0);
-    let patience_s = goal.outage_s + 30.0;
-    let subject = if leaders_together { "etcd's leader, which must be the primary," } else { "The primary" };
-    let node = if leaders_together { "@etcd-leader" } else { "@leader" };
-    format!(
-        r#"title = "{subject} loses its network, except SSH"
-step = [
-  {{ until = "leader-renewed", within = "2 * loop_wait + 10s", required = true }},
-  {{ rule = [{{ node = "{node}", direction = "both", protocol = "any", action = "drop", except = [{{ protocol = "tcp", ports = [{ssh}] }}] }}] }},
-  {{ until = "writes-back", within = "{patience_s:.0}s" }},
-]
-expect = [{{ that = "new-leader", within = "{patience_s:.0}s" }}, {{ that = "writes-back", within = "{patience_s:.0}s" }}]
+    let (subject, node) = if leaders_together {
+        ("etcd's leader, which must be the primary,", Role::StoreLeader)
+    } else {
+        ("The primary", Role::Leader)
+    };
+    let ssh = DraftException::TcpPorts([&[22], more_ssh_ports].concat());
+    let within = DraftSpan::Seconds((goal.outage_s + 30.0).round_ties_even());
+    let draft = ScenarioDraft {
+        title: format!("{subject} loses its network, except SSH"),
+        accept: limits(goal),
+        steps: vec![
+            until_a_renewal(),
+            off_the_network(&node, vec![ssh]),
+            DraftStep::until(Condition::WritesBack, within),
+        ],
+        expectations: Some(vec![
+            DraftExpectation::NewLeader { within },
+            DraftExpectation::WritesBack { within },
+        ]),
+        ..ScenarioDraft::default()
+    };
+    draft.text()
+}
 
-[accept]
-outage = "{outage_ms:.0}ms"
-lost_writes = {lost}
-lost_writes_anywhere = {lost}
-because = "These are the goals of the tuning."
-"#
-    )
+fn until_a_renewal() -> DraftStep {
+    DraftStep::until_required(Condition::LeaderRenewed, DraftSpan::Formula("2 * loop_wait + 10s"))
+}
+
+fn off_the_network(node: &Role, except: Vec<DraftException>) -> DraftStep {
+    let rule = DraftRule { except, ..DraftRule::dropping(DraftEnds::around(node.to_string())) };
+    DraftStepKind::Cut { name: None, must_hit: true, rules: DraftRules::Own(vec![rule]) }.into()
+}
+
+fn limits(goal: &Goal) -> Accept {
+    let lost = Some(if goal.no_lost_writes { CountLimit::AtMost(0) } else { CountLimit::Any(Any::Any) });
+    Accept {
+        outage: Some(TimeLimit::AtMost(Duration::from_secs_f64(milliseconds(goal.outage_s) / 1000.0))),
+        lost_writes: lost,
+        lost_writes_anywhere: lost,
+        because: Some("These are the goals of the tuning.".to_owned()),
+        ..Accept::default()
+    }
+}
+
+/// Returns a time in whole milliseconds, and at least one.
+fn milliseconds(seconds: f64) -> f64 {
+    (seconds * 1000.0).max(1.0).round_ties_even()
 }
 
 /// Reads the runs of a comparison, without those that an interrupt has cut short.
-pub fn outcomes(comparison: &Comparison) -> Vec<Outcome> {
-    let of_case = |case: Case| {
+pub fn outcomes(comparison: &Comparison) -> Vec<CaseOutcome> {
+    let of_case = |case: TuningCase| {
         let runs = comparison
             .cells
             .iter()
@@ -223,5 +261,5 @@ pub fn outcomes(comparison: &Comparison) -> Vec<Outcome> {
         runs.filter(|run| run.counts || !comparison.interrupted)
             .map(move |run| case.outcome(&comparison.id, run))
     };
-    Case::up_to(MOMENTS).flat_map(of_case).collect()
+    TuningCase::up_to(MOMENTS).flat_map(of_case).collect()
 }

@@ -20,8 +20,8 @@ pub const JOURNAL: &str = ResultKind::Tuning.record();
 /// A line of the journal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "note", rename_all = "kebab-case")]
-pub enum Entry {
-    Begun(Box<Question>),
+pub enum TuningJournalEntry {
+    Begun(Box<TuningQuestion>),
     /// The tuning began or continued with this revision. Older journals lack it.
     Revision(Revision),
     /// A comparison begins in this directory, below that of the tuning.
@@ -33,7 +33,7 @@ pub enum Entry {
 
 /// What the user has asked, and of which cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Question {
+pub struct TuningQuestion {
     pub goal: Goal,
     pub today: Candidate,
     /// The twin. The names of all labs begin with its name.

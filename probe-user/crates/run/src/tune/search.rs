@@ -1,8 +1,8 @@
 //! Decides from the runs so far what to measure next.
 
 use super::{
-    Question,
-    faults::{Case, Fault, MOMENTS, Outcome},
+    TuningQuestion,
+    faults::{CaseOutcome, MOMENTS, PrimaryFault, TuningCase},
     model::{Bounds, Candidate},
 };
 
@@ -10,33 +10,33 @@ use super::{
 #[derive(Clone, Debug)]
 pub struct Measured {
     pub settings: Candidate,
-    pub runs: Vec<Outcome>,
+    pub runs: Vec<CaseOutcome>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Search {
-    pub question: Question,
+pub struct TuningSearch {
+    pub question: TuningQuestion,
     pub measured: Vec<Measured>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Next {
     /// These settings can be measured side by side, the most important first.
-    Measure(Vec<(Candidate, Vec<Case>)>),
+    Measure(Vec<(Candidate, Vec<TuningCase>)>),
     Found(Candidate),
     /// No candidate is left.
     Nothing,
 }
 
-impl Search {
-    pub fn add(&mut self, settings: Candidate, runs: Vec<Outcome>) {
+impl TuningSearch {
+    pub fn add(&mut self, settings: Candidate, runs: Vec<CaseOutcome>) {
         match self.measured.iter_mut().find(|it| it.settings == settings) {
             Some(known) => known.runs.extend(runs),
             None => self.measured.push(Measured { settings, runs }),
         }
     }
 
-    fn runs(&self, settings: Candidate) -> impl Iterator<Item = &Outcome> {
+    fn runs(&self, settings: Candidate) -> impl Iterator<Item = &CaseOutcome> {
         self.measured.iter().filter(move |it| it.settings == settings).flat_map(|it| &it.runs)
     }
 
@@ -45,8 +45,8 @@ impl Search {
     }
 
     /// Returns the cases at the first so many moments that no run has decided.
-    fn open(&self, settings: Candidate, moments: u8) -> Vec<Case> {
-        Case::up_to(moments)
+    fn open(&self, settings: Candidate, moments: u8) -> Vec<TuningCase> {
+        TuningCase::up_to(moments)
             .filter(|case| !self.runs(settings).any(|run| run.case == *case && run.met.is_some()))
             .collect()
     }
@@ -60,7 +60,7 @@ impl Search {
                 if run.is_demoted_late || run.split_brain_s.is_some_and(|it| it > 0.0) {
                     bounds = bounds.safer_than(settings);
                 }
-                if run.case.fault == Fault::Interrupted {
+                if run.case.fault == PrimaryFault::Interrupted {
                     bounds = bounds.calmer_than(settings);
                 } else if excess_s > 0.0 {
                     bounds = bounds.faster_than(settings, excess_s.ceil());
@@ -71,7 +71,7 @@ impl Search {
     }
 
     pub fn next(&self) -> Next {
-        let (Question { goal, today, .. }, bounds) = (&self.question, self.bounds());
+        let (TuningQuestion { goal, today, .. }, bounds) = (&self.question, self.bounds());
         // Asynchronous replication can lose writes, however many runs lose none.
         let is_possible = |it: &Candidate| {
             !self.has_failed(*it) && bounds.allow(it) && (it.keeps_writes() || !goal.no_lost_writes)

@@ -1,6 +1,8 @@
 //! The limits of `[accept]`, each with its default.
 
-use super::{Accept, CountLimit, TimeLimit};
+use std::time::Duration;
+
+use super::{Accept, Any, CountLimit, TimeLimit};
 
 /// A key of `[accept]` that is a limit.
 #[derive(Clone, Copy, Debug)]
@@ -23,10 +25,11 @@ pub(super) enum Subject {
     Recovery,
 }
 
+/// The functions that read and change a limit's field.
 #[derive(Clone, Copy, Debug)]
 enum Field {
-    Time(fn(&Accept) -> Option<TimeLimit>),
-    Count(fn(&Accept) -> Option<CountLimit>),
+    Time(fn(&Accept) -> Option<TimeLimit>, fn(&mut Accept, TimeLimit)),
+    Count(fn(&Accept) -> Option<CountLimit>, fn(&mut Accept, CountLimit)),
 }
 
 /// The value of a limit that accepts everything.
@@ -35,8 +38,13 @@ pub const ANY: f64 = f64::INFINITY;
 macro_rules! limits {
     ($($limit:ident: $field:ident($key:ident), $name:literal, $default:expr, $subject:ident;)*) => {
         impl Limit {
-            $(pub const $limit: Self =
-                Self { key: stringify!($key), name: $name, default: $default, subject: Subject::$subject, field: Field::$field(|table| table.$key) };)*
+            $(pub const $limit: Self = Self {
+                key: stringify!($key),
+                name: $name,
+                default: $default,
+                subject: Subject::$subject,
+                field: Field::$field(|table| table.$key, |table, most| table.$key = Some(most)),
+            };)*
             pub const ALL: &[Self] = &[$(Self::$limit),*];
         }
 
@@ -75,14 +83,14 @@ limits! {
 
 impl Limit {
     pub fn is_a_time(self) -> bool {
-        matches!(self.field, Field::Time(_))
+        matches!(self.field, Field::Time(..))
     }
 
     /// Returns the seconds or the number that a table sets, which can be [`ANY`].
     pub fn set_in(self, table: &Accept) -> Option<f64> {
         let most = match self.field {
-            Field::Time(read) => read(table)?.seconds(),
-            Field::Count(read) => read(table)?.number(),
+            Field::Time(read, _) => read(table)?.seconds(),
+            Field::Count(read, _) => read(table)?.number(),
         };
         Some(most.unwrap_or(ANY))
     }
@@ -92,12 +100,15 @@ impl Limit {
         Some(self.set_in(table).unwrap_or(self.default)).filter(|most| most.is_finite())
     }
 
-    /// Returns the line of `[accept]` that sets it.
-    pub fn line(self, most: f64) -> String {
+    /// Sets the seconds or the number in a table, which can be [`ANY`].
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a count is a whole number")]
+    pub fn set(self, table: &mut Accept, most: f64) {
         match self.field {
-            _ if most.is_infinite() => format!("{} = \"any\"", self.key),
-            Field::Time(_) => format!("{} = \"{}s\"", self.key, (most * 1e6).round() / 1e6),
-            Field::Count(_) => format!("{} = {most}", self.key),
+            Field::Time(_, write) => {
+                write(table, Duration::try_from_secs_f64(most).map_or(TimeLimit::Any, TimeLimit::AtMost))
+            }
+            Field::Count(_, write) if most.is_infinite() => write(table, CountLimit::Any(Any::Any)),
+            Field::Count(_, write) => write(table, CountLimit::AtMost(most as u64)),
         }
     }
 }

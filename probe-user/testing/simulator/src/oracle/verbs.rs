@@ -2,10 +2,7 @@
 
 use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_protocol::events::Event;
-use netsplit_run::{
-    hunt::TrialOutcome,
-    map::{Outcome, Times},
-};
+use netsplit_run::{hunt::TrialOutcome, map::MapOutcome, policy_run::RunTimes};
 use netsplit_spec::cluster::Inventory;
 
 use super::Contradiction;
@@ -15,7 +12,7 @@ pub(crate) fn of_verbs(cluster: &Inventory, events: &[Event], result: &RunResult
         return None;
     }
     let hunt = TrialOutcome::of(result.clone(), events, cluster);
-    let map = Outcome::of(result.clone(), cluster, Times::of(cluster, None), None);
+    let map = MapOutcome::of(result.clone(), cluster, RunTimes::of(cluster, None), None);
     let is_harm = result.verdict == RunVerdict::NotAcceptable;
     let said = match hunt {
         Ok(TrialOutcome { harm: None, .. }) => "a hunt finds no harm",

@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::hunt::NodeRole;
-use netsplit_spec::{policy::Role, system::Word};
+use netsplit_scenario::draft::{DraftAction, DraftStep};
+use netsplit_spec::{cluster::Server, policy::Role, system::Word};
 
 /// An action on a server of one node. It lasts until the run undoes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
@@ -39,20 +40,23 @@ impl ServerAction {
         format!("the server {} on {} {happens}", self.server, self.node.words().0)
     }
 
-    /// Returns the keys of its step.
-    pub(in crate::hunt) fn step(self) -> String {
-        let (key, more) = match self.verb {
-            ServerVerb::Pause => ("pause", ""),
-            ServerVerb::Kill => ("kill", "\nsignal = \"KILL\""),
-            ServerVerb::Stop => ("stop", ""),
+    pub(in crate::hunt) fn step(self) -> DraftStep {
+        let server = Server::Named(self.server);
+        let action = match self.verb {
+            ServerVerb::Pause => DraftAction::Pause(server),
+            ServerVerb::Kill => DraftAction::Kill(server),
+            ServerVerb::Stop => DraftAction::Stop(server),
         };
-        format!("{key} = \"{}\"{more}\nnode = \"{}\"", self.server, self.node.words().1)
+        DraftStep::act(action, Some(self.node.words().1))
     }
 
-    /// Returns the keys of the step that undoes it.
-    pub(super) fn undo(self) -> String {
-        let key = if self.verb == ServerVerb::Pause { "resume" } else { "start" };
-        format!("{key} = \"{}\"\nnode = \"{}\"", self.server, self.lasting_role())
+    pub(in crate::hunt) fn undo(self) -> DraftStep {
+        let server = Server::Named(self.server);
+        let action = match self.verb {
+            ServerVerb::Pause => DraftAction::Resume(server),
+            ServerVerb::Kill | ServerVerb::Stop => DraftAction::Start(server),
+        };
+        DraftStep::act(action, Some(self.lasting_role()))
     }
 
     /// Returns the role that names its node in the whole run.

@@ -16,11 +16,8 @@ use super::{
     system::{Faults, Hunted},
 };
 use netsplit_history::View;
-use netsplit_spec::{
-    accept::{Accept, TimeLimit},
-    cluster::Inventory,
-    system::{System, SystemFacts},
-};
+use netsplit_scenario::draft::ScenarioDraft;
+use netsplit_spec::{cluster::Inventory, system::SystemFacts};
 use space::SystemSpace;
 
 pub(super) struct Described {
@@ -38,19 +35,8 @@ impl Hunted for Described {
         Box::new(SystemSpace::of(cluster))
     }
 
-    /// The writes of all clients count, because a system can do all its harm on the side that was cut off. An outage may be longer than a
-    /// failover: a client can begin a write to the old leader at the last moment.
-    fn tolerable(&self, cluster: &Inventory) -> Accept {
-        let write = cluster.system.as_ref().map_or_default(System::timeout);
-        let mut limits = cluster.accept.clone();
-        limits.outage.get_or_insert(TimeLimit::AtMost(self.failover + write.max(self.failover / 2)));
-        // The last step of a hunt's scenario waits for a healthy cluster.
-        limits.recovery.get_or_insert(TimeLimit::Any);
-        limits
-    }
-
-    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String {
-        scenario::text(recipe, self.failover, facts)
+    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> ScenarioDraft {
+        scenario::draft(recipe, self.failover, facts)
     }
 
     /// Some managers leave an old leader to the operator. It still has its writes then.

@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::hunt::NodeRole;
-use netsplit_spec::policy::Role;
+use netsplit_scenario::draft::{DraftAction, DraftStep};
+use netsplit_spec::{cluster::Server, policy::Role};
 
 /// An action on a process, a machine or the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, JsonSchema, Serialize, Deserialize)]
@@ -90,31 +91,30 @@ impl RecipeAction {
         }
     }
 
-    pub(in crate::hunt) fn step(self) -> String {
+    pub(in crate::hunt) fn step(self) -> DraftStep {
         let action = match self.what {
-            ActionKind::PausePatroni => "pause = \"patroni\"",
-            ActionKind::KillPatroni => "kill = \"patroni\"\nsignal = \"KILL\"",
-            ActionKind::PausePostgres => "pause = \"postgres\"",
-            ActionKind::KillPostgres => "kill = \"postgres\"\nsignal = \"KILL\"",
-            ActionKind::PowerFailure => "power_failure = true",
-            ActionKind::Restart => "restart = true\nstatus = \"any\"\ntimeout = \"15s\"",
-            ActionKind::Switchover => {
-                return "switchover = true\nstatus = \"any\"\ntimeout = \"15s\"".to_owned();
-            }
-            ActionKind::PauseStore => return "pause = \"etcd\"".to_owned(),
+            ActionKind::PausePatroni => DraftAction::Pause(Server::Patroni),
+            ActionKind::KillPatroni => DraftAction::Kill(Server::Patroni),
+            ActionKind::PausePostgres => DraftAction::Pause(Server::Postgres),
+            ActionKind::KillPostgres => DraftAction::Kill(Server::Postgres),
+            ActionKind::PowerFailure => DraftAction::PowerFailure,
+            ActionKind::Restart => DraftAction::TryRestart,
+            ActionKind::Switchover => DraftAction::TrySwitchover,
+            ActionKind::PauseStore => DraftAction::Pause(Server::Etcd),
         };
         let (_, node) = self.node.words();
-        format!("{action}\nnode = \"{node}\"")
+        DraftStep::act(action, self.what.has_node().then_some(node))
     }
 
-    pub(super) fn undo(self) -> Option<String> {
+    pub(in crate::hunt) fn undo(self) -> Option<DraftStep> {
+        let action = match self.what {
+            ActionKind::PausePatroni => DraftAction::Resume(Server::Patroni),
+            ActionKind::KillPatroni => DraftAction::Start(Server::Patroni),
+            ActionKind::PausePostgres => DraftAction::Resume(Server::Postgres),
+            ActionKind::PauseStore => DraftAction::Resume(Server::Etcd),
+            _ => return None,
+        };
         let node = if self.node == NodeRole::Standby { Role::AnyReplica } else { Role::OldLeader };
-        match self.what {
-            ActionKind::PausePatroni => Some(format!("resume = \"patroni\"\nnode = \"{node}\"")),
-            ActionKind::KillPatroni => Some(format!("start = \"patroni\"\nnode = \"{node}\"")),
-            ActionKind::PausePostgres => Some(format!("resume = \"postgres\"\nnode = \"{node}\"")),
-            ActionKind::PauseStore => Some("resume = \"etcd\"".to_owned()),
-            _ => None,
-        }
+        Some(DraftStep::act(action, self.what.has_node().then_some(node)))
     }
 }

@@ -6,8 +6,6 @@ mod space;
 #[cfg(test)]
 mod tests;
 
-use std::time::Duration;
-
 pub use action::{ActionKind, RecipeAction};
 pub use space::Space;
 
@@ -18,10 +16,8 @@ use super::{
     system::{Faults, Hunted},
 };
 use netsplit_history::View;
-use netsplit_spec::{
-    accept::{Accept, TimeLimit},
-    cluster::{Inventory, Server, Timings},
-};
+use netsplit_scenario::draft::ScenarioDraft;
+use netsplit_spec::cluster::{Inventory, Server};
 
 pub(super) struct Patroni;
 
@@ -45,11 +41,7 @@ impl Hunted for Patroni {
         })
     }
 
-    fn tolerable(&self, cluster: &Inventory) -> Accept {
-        tolerable(&cluster.accept, cluster.timings)
-    }
-
-    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> String {
+    fn scenario(&self, recipe: &Recipe, facts: Option<&FindFacts<'_>>) -> ScenarioDraft {
         recipe.scenario(facts)
     }
 
@@ -63,15 +55,4 @@ impl Hunted for Patroni {
             _ => "The old primary stayed writable, although its Patroni ran",
         }
     }
-}
-
-/// Returns the limits of a hunt: those of the inventory. If it has none for an outage, an outage may last as long as a failover that
-/// begins when the leader key expires.
-pub(crate) fn tolerable(owner: &Accept, timings: Timings) -> Accept {
-    let failover = timings.ttl() + Duration::from_secs(timings.loop_wait + 8);
-    let mut limits = owner.clone();
-    limits.outage.get_or_insert(TimeLimit::AtMost(failover));
-    // The last step of a hunt's scenario waits for a healthy cluster.
-    limits.recovery.get_or_insert(TimeLimit::Any);
-    limits
 }

@@ -3,7 +3,7 @@
 use super::{ActionKind, RecipeAction};
 use crate::{
     hunt::{
-        CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search, Wait,
+        CutAction, DIRECTIONS, Disruption, HuntSearch, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Wait,
         system::Faults,
     },
     trial_scenario::prepare,
@@ -74,7 +74,7 @@ impl Faults for Space {
     }
 }
 
-impl Search {
+impl HuntSearch {
     /// Returns the search for a cluster under Patroni. It only draws recipes `by_chance`, or learns from the trials.
     pub fn new(space: Space, seed: u64, by_chance: bool) -> Self {
         Self::among(Box::new(space), seed, by_chance)

@@ -2,13 +2,14 @@ use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     hunt::{
-        ActionKind, CutAction, Disruption, HarmKind, HarmTrials, NodeRole, PeerGroup, Ports, Recipe,
-        RecipeAction, RecipeCut, RecipeStep, Search, Space, Trial, TrialOutcome, Wait, WorstHarm, finds,
-        scenario::FindFacts, search::REPEATS, system::hunted,
+        ActionKind, CutAction, Disruption, HarmTrials, HuntSearch, HuntTrial, NodeRole, PeerGroup, Ports,
+        Recipe, RecipeAction, RecipeCut, RecipeStep, Space, TrialOutcome, Wait, WorstHarm, finds,
+        kind_in_words, scenario::FindFacts, search::REPEATS, system::hunted,
     },
     trial_scenario::prepare,
 };
 use netsplit_check::verdict::RunResult;
+use netsplit_history::Harm;
 use netsplit_scenario::Scenario;
 use netsplit_spec::{
     accept::TimeLimit,
@@ -19,7 +20,7 @@ use netsplit_stories::Story;
 const LAB: Space = Space { store: true, proxy: true, power: true };
 
 /// A made-up cluster with a fault that only some recipes show.
-type Planted = fn(&Recipe) -> Option<HarmKind>;
+type Planted = fn(&Recipe) -> Option<Harm>;
 
 const LEADERS: [NodeRole; 2] = [NodeRole::Leader, NodeRole::FirstLeader];
 
@@ -43,7 +44,7 @@ const PLANTED: [(Planted, usize); 4] = [
                 (cut.node, cut.peers, wait) == (NodeRole::Leader, PeerGroup::All, Wait::Long)
                     && cut.ports != Ports::Patroni
             });
-            long.and(Some(HarmKind::SplitBrain))
+            long.and(Some(Harm::SplitBrain))
         },
         30,
     ),
@@ -53,7 +54,7 @@ const PLANTED: [(Planted, usize); 4] = [
             let first = cut(steps, |cut, _| {
                 matches!(cut.peers, PeerGroup::Members | PeerGroup::All) && cut.ports != Ports::Patroni
             })?;
-            acts(&steps[first..], ActionKind::PowerFailure, &LEADERS).then_some(HarmKind::LostWrites)
+            acts(&steps[first..], ActionKind::PowerFailure, &LEADERS).then_some(Harm::WrongData)
         },
         100,
     ),
@@ -61,7 +62,7 @@ const PLANTED: [(Planted, usize); 4] = [
     (
         |Recipe(steps)| {
             let late = cut(steps, |cut, _| cut.peers == PeerGroup::Store && cut.action == CutAction::Delay);
-            late.and(Some(HarmKind::Outage))
+            late.and(Some(Harm::Outage))
         },
         400,
     ),
@@ -69,18 +70,18 @@ const PLANTED: [(Planted, usize); 4] = [
     (
         |Recipe(steps)| {
             let standby = acts(steps, ActionKind::KillPostgres, &[NodeRole::Standby]);
-            (standby && acts(steps, ActionKind::Restart, &LEADERS)).then_some(HarmKind::NotHealthy)
+            (standby && acts(steps, ActionKind::Restart, &LEADERS)).then_some(Harm::NoRecovery)
         },
         600,
     ),
 ];
 
-fn outcome(kind: Option<HarmKind>) -> TrialOutcome {
+fn outcome(kind: Option<Harm>) -> TrialOutcome {
     let quiet = Story::healthy().writing(-8.0, 30.0).events;
     let scenario =
         Scenario::parse("s.toml", "s", "title = 't'\nstep = [{ wait = '1s' }]\nexpect = []").unwrap();
     let figures = RunResult::of("s", &scenario, &quiet).figures;
-    let harm = kind.map(|kind| WorstHarm { kind, story: kind.to_string() });
+    let harm = kind.map(|kind| WorstHarm { kind, story: kind_in_words(kind).to_owned() });
     TrialOutcome { harm, figures, steps_s: 30.0, pause_s: 0.1 }
 }
 
@@ -97,13 +98,13 @@ fn nothing_is_cut_from_a_load_balancer_on_the_nodes() {
 }
 
 /// Hunts in a made-up cluster, with four runs under way at any time.
-fn hunt(seed: u64, runs: usize, planted: impl Fn(&Recipe) -> Option<HarmKind>) -> Vec<Trial> {
-    let search = Search::new(LAB, seed, false);
-    let mut trials: Vec<Trial> = Vec::new();
+fn hunt(seed: u64, runs: usize, planted: impl Fn(&Recipe) -> Option<Harm>) -> Vec<HuntTrial> {
+    let search = HuntSearch::new(LAB, seed, false);
+    let mut trials: Vec<HuntTrial> = Vec::new();
     for number in 1..=runs {
         let recipe = search.next(&trials, 3 * number > 2 * runs);
         assert!(recipe.makes_sense(), "{recipe:?}");
-        trials.push(Trial { number, recipe, outcome: None, error: None, took_s: 40.0 });
+        trials.push(HuntTrial { number, recipe, outcome: None, error: None, took_s: 40.0 });
         if let Some(over) = trials.len().checked_sub(4) {
             trials[over].outcome = Some(outcome(planted(&trials[over].recipe)));
         }
@@ -135,7 +136,7 @@ fn the_search_finds_faults_sooner_than_chance_does() {
         let hits = |recipe: &Recipe| planted(recipe).is_some();
         let first = |seed| hunt(seed, 90, planted).iter().position(|trial| hits(&trial.recipe));
         let searched = usize::midpoint(first(0).expect("a find"), first(1).expect("a find")) + 1;
-        let (search, mut rng) = (Search::new(LAB, 0, true), fastrand::Rng::with_seed(1));
+        let (search, mut rng) = (HuntSearch::new(LAB, 0, true), fastrand::Rng::with_seed(1));
         let hit = (0..2000).filter(|_| hits(&search.draw(&mut rng))).count();
         assert!(searched * hit < 2000, "fault {place}: {searched} runs, and {hit} of 2000 by chance");
     }
@@ -144,7 +145,7 @@ fn the_search_finds_faults_sooner_than_chance_does() {
 #[test]
 fn harm_that_does_not_happen_again_is_not_confirmed() {
     let first = std::cell::Cell::new(true);
-    let trials = hunt(1, 60, |_| first.replace(false).then_some(HarmKind::LostWrites));
+    let trials = hunt(1, 60, |_| first.replace(false).then_some(Harm::WrongData));
     let found = finds(&trials);
     assert_eq!(
         (found.len(), found[0].did, found[0].ran),
@@ -182,8 +183,8 @@ fn every_recipe_is_a_good_scenario() {
 #[test]
 fn every_kind_of_find_has_a_good_scenario() {
     let recipe = Recipe::of(&[(Disruption::all(LAB, true)[0], Wait::Long)]);
-    for kind in [HarmKind::LostWrites, HarmKind::NotHealthy, HarmKind::SplitBrain, HarmKind::Outage] {
-        let harm = WorstHarm { kind, story: kind.to_string() };
+    for kind in [Harm::WrongData, Harm::NoRecovery, Harm::SplitBrain, Harm::Outage] {
+        let harm = WorstHarm { kind, story: kind_in_words(kind).to_owned() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(29)));
         let facts = FindFacts {
             harm: &harm,
@@ -193,9 +194,9 @@ fn every_kind_of_find_has_a_good_scenario() {
             outage,
             limit: None,
         };
-        let text = recipe.scenario(Some(&facts));
+        let text = recipe.scenario(Some(&facts)).text();
         let scenario = Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
-        assert_eq!(scenario.accept.outage, outage.filter(|_| kind == HarmKind::Outage));
+        assert_eq!(scenario.accept.outage, outage.filter(|_| kind == Harm::Outage));
     }
 }
 
@@ -209,7 +210,7 @@ fn a_hunt_draws_only_what_pods_can_do() {
     let all = hunted(None).faults(&pods).disruptions(true);
     assert!(all.len() > 50);
     for disruption in all {
-        let text = Recipe::of(&[(disruption, Wait::Long)]).scenario(None);
-        assert_eq!(prepare(&text, "drawn").unwrap().unmet(&pods), [""; 0], "{text}");
+        let draft = Recipe::of(&[(disruption, Wait::Long)]).scenario(None);
+        assert_eq!(prepare(&draft, "drawn").unwrap().unmet(&pods), [""; 0], "{}", draft.text());
     }
 }

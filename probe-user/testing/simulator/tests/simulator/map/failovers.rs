@@ -57,7 +57,7 @@ fn a_cut_that_prevents_the_failover_is_latent_and_hidden() {
     let found = next(&result, BETWEEN_FOLLOWERS);
     assert_eq!(
         (found.harm.as_deref(), found.is_hidden, found.runs.len()),
-        (Some(&[MapHarm::OutageUntilHealed][..]), true, 2),
+        (Some(&[CutHarm::OUTAGE_UNTIL_HEALED][..]), true, 2),
         "{found:#?}"
     );
     assert_eq!((&*result.cuts[0].title, &result.cuts[0].next_failover), (LEADER_ALONE, &None));
@@ -89,10 +89,10 @@ fn only_harm_beyond_the_usual_failover_counts() {
     let broken = Behaviour { stays_broken: true, ..Behaviour::default() };
     for (usual, under_cut, harm) in [
         (lag(0), lag(600), &[][..]),
-        (lag(0), lag(1900), &[MapHarm::LostWrites]),
+        (lag(0), lag(1900), &[CutHarm::new(Harm::WrongData)]),
         (lag(1500), lag(1900), &[]),
         (slow.clone(), slow, &[]),
-        (lag(0), broken.clone(), &[MapHarm::NoRecovery]),
+        (lag(0), broken.clone(), &[CutHarm::new(Harm::NoRecovery)]),
         (broken.clone(), broken, &[]),
     ] {
         let result = compare(&usual, &under_cut);
@@ -161,20 +161,27 @@ fn harm_that_an_old_leader_also_does_by_chance_is_taken_back() {
     let late = |trial: &map::MapTrial, seconds| {
         let mut trial = trial.clone();
         let outcome = trial.outcome.as_mut().unwrap();
-        (outcome.harm, outcome.after_healing) = (vec![MapHarm::SplitBrain], vec![MapHarm::SplitBrain]);
+        (outcome.harm, outcome.after_healing) =
+            (vec![CutHarm::new(Harm::SplitBrain)], vec![CutHarm::new(Harm::SplitBrain)]);
         outcome.figures.split_brain.value = Some(seconds);
         MapJournalEntry::Tried(Box::new(trial))
     };
     let mut entries = map::read_journal(folder.path()).unwrap();
     entries.extend(vec![late(&next(&calm, BETWEEN_FOLLOWERS).runs[0], 5.0); 2]);
     let found = MapResult::of("m", &entries);
-    assert_eq!(next(&found, BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
+    assert_eq!(next(&found, BETWEEN_FOLLOWERS).harm, Some(vec![CutHarm::new(Harm::SplitBrain)]));
     assert!(
         found.tiers.iter().any(|tier| tier.tier == Tier::Failovers && tier.left_s > 0),
         "it wants more runs without a cut"
     );
     entries.push(late(&calm.failovers_without_cut[0], 0.5));
-    assert_eq!(next(&MapResult::of("m", &entries), BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
+    assert_eq!(
+        next(&MapResult::of("m", &entries), BETWEEN_FOLLOWERS).harm,
+        Some(vec![CutHarm::new(Harm::SplitBrain)])
+    );
     entries.push(late(&calm.failovers_without_cut[0], 4.0));
-    assert_ne!(next(&MapResult::of("m", &entries), BETWEEN_FOLLOWERS).harm, Some(vec![MapHarm::SplitBrain]));
+    assert_ne!(
+        next(&MapResult::of("m", &entries), BETWEEN_FOLLOWERS).harm,
+        Some(vec![CutHarm::new(Harm::SplitBrain)])
+    );
 }

@@ -14,14 +14,15 @@ use std::{
 
 use netsplit_base::errors::Failure;
 use netsplit_check::verdict::RunResult;
-use netsplit_history::Accepted;
+use netsplit_history::{Accepted, Harm};
 use netsplit_protocol::agent::Connection;
 use netsplit_run::{
     crew::{ClusterPool, Job},
     map::{
-        self, Layout, LeaderIs, MapHarm, MapJournalEntry, MapListener, MapNotice, MapPool, MapResult,
-        MapSettings, Survey, Surveyed, Tier, Times,
+        self, CutHarm, Layout, LeaderIs, MapJournalEntry, MapListener, MapNotice, MapPool, MapResult,
+        MapSettings, Survey, Surveyed, Tier,
     },
+    policy_run::RunTimes,
     recorder::EVENTS_FILE,
     runner::{RunError, RunListener},
 };
@@ -180,7 +181,7 @@ fn map_inventory(
     change: &(dyn Fn(&mut Case, usize) + Sync),
 ) -> MapResult {
     let ended = &AtomicUsize::new(0);
-    let times = Times::of(&inventory, None);
+    let times = RunTimes::of(&inventory, None);
     let settings = MapSettings {
         cluster: MapSettings::checksum(&inventory),
         for_s: None,
@@ -199,7 +200,7 @@ fn map_of(system: System, change: &(dyn Fn(&mut Case, usize) + Sync)) -> MapResu
 }
 
 /// Returns each cut of links with its harm and the number of its runs.
-fn cells(result: &MapResult) -> Vec<(&str, Option<&[MapHarm]>, usize)> {
+fn cells(result: &MapResult) -> Vec<(&str, Option<&[CutHarm]>, usize)> {
     result.cuts_of(Tier::Links).map(|cut| (cut.title.as_str(), cut.harm.as_deref(), cut.runs.len())).collect()
 }
 
@@ -209,7 +210,7 @@ fn harm_and_failovers_are_repeated_and_an_invalid_run_is_not_survived() {
     let expected = [
         (LEADER_ALONE, Some(&[][..]), 2),
         ("follower ✂ all others", Some(&[]), 1),
-        ("leader ✂ follower", Some(&[MapHarm::Stranded]), 2),
+        ("leader ✂ follower", Some(&[CutHarm::new(Harm::PartialOutage)]), 2),
         (INVALID, None, 3),
     ];
     assert_eq!(cells(&result), expected);
@@ -224,21 +225,22 @@ fn harm_and_failovers_are_repeated_and_an_invalid_run_is_not_survived() {
 
 #[test]
 fn each_behaviour_of_a_leader_has_its_harm() {
-    use MapHarm::{LongOutage, LostWrites, NoRecovery, OutageUntilHealed, SplitBrain};
+    let [lost_writes, no_recovery, split_brain, long_outage] =
+        [Harm::WrongData, Harm::NoRecovery, Harm::SplitBrain, Harm::Outage].map(CutHarm::new);
     let usual = Behaviour { demotion: 100, ..Behaviour::default() };
     for (behaviour, harm) in [
-        (Behaviour { demotion: 9000, ..usual }, &[LostWrites, SplitBrain][..]),
-        (Behaviour { fails_over: false, demotion: 3_600_000, ..usual }, &[OutageUntilHealed]),
-        (Behaviour { detection: 12_500, ..usual }, &[LostWrites, LongOutage]),
-        (Behaviour { stays_broken: true, ..usual }, &[LostWrites, NoRecovery]),
+        (Behaviour { demotion: 9000, ..usual }, &[lost_writes, split_brain][..]),
+        (Behaviour { fails_over: false, demotion: 3_600_000, ..usual }, &[CutHarm::OUTAGE_UNTIL_HEALED]),
+        (Behaviour { detection: 12_500, ..usual }, &[lost_writes, long_outage]),
+        (Behaviour { stays_broken: true, ..usual }, &[lost_writes, no_recovery]),
     ] {
         let result = map_of(System::Commands, &|case, _| case.behaviour = behaviour.clone());
         let seen = result.cuts[0].harms();
         // A client beside the isolated leader may lose a write, too.
         let others =
-            |harms: &[MapHarm]| harms.iter().copied().filter(|it| *it != LostWrites).collect::<Vec<_>>();
+            |harms: &[CutHarm]| harms.iter().copied().filter(|it| *it != lost_writes).collect::<Vec<_>>();
         assert_eq!(others(seen), others(harm), "{behaviour:?}: {:?}", result.cuts[0].runs[0].doubt());
-        assert!(!harm.contains(&SplitBrain) || seen.contains(&LostWrites));
+        assert!(!harm.contains(&split_brain) || seen.contains(&lost_writes));
     }
 }
 
@@ -249,7 +251,7 @@ fn outages_that_are_short_enough_one_by_one_add_up() {
     let (run, outcome) = result.cuts[0].worst_run().unwrap();
     assert_eq!(
         (&outcome.harm[..], outcome.figures.outage.accepted),
-        (&[MapHarm::LongOutage][..], Accepted::Yes)
+        (&[CutHarm::new(Harm::Outage)][..], Accepted::Yes)
     );
     assert!(run.scenario.as_ref().unwrap().contains("total_outage = \"15s\""));
 }
@@ -258,7 +260,10 @@ fn outages_that_are_short_enough_one_by_one_add_up() {
 fn a_cut_keeps_its_harm_if_the_second_run_has_none() {
     let result = map_of(System::Quorum, &|case, earlier| case.behaviour.stays_broken = earlier == 0);
     let cut = &result.cuts[0];
-    assert!(cut.runs_differ && cut.harms().contains(&MapHarm::NoRecovery) && cut.is_a_find(), "{cut:?}");
+    assert!(
+        cut.runs_differ && cut.harms().contains(&CutHarm::new(Harm::NoRecovery)) && cut.is_a_find(),
+        "{cut:?}"
+    );
 }
 
 #[test]
@@ -279,7 +284,7 @@ fn a_map_that_goes_on_with_longer_cuts_keeps_only_its_harm() {
     entries.push(MapJournalEntry::Begun { at, settings, revision });
     let result = MapResult::of("longer", &entries);
     let harms: Vec<_> = cells(&result).into_iter().map(|(_, harm, _)| harm).collect();
-    assert_eq!(harms, [None, None, Some(&[MapHarm::Stranded][..]), None]);
+    assert_eq!(harms, [None, None, Some(&[CutHarm::new(Harm::PartialOutage)][..]), None]);
     assert!(!result.complete.contains(&Tier::Links));
 }
 

@@ -7,16 +7,17 @@ use miette::Diagnostic;
 use super::{ServerAction, ServerVerb, space::SystemSpace};
 use crate::{
     hunt::{
-        Disruption, HarmKind, HuntResult, JOURNAL, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search,
-        Trial, TrialOutcome, Wait, WorstHarm, check, finds,
+        Disruption, HuntResult, HuntSearch, HuntTrial, JOURNAL, NodeRole, PeerGroup, Ports, Recipe,
+        RecipeCut, TrialOutcome, Wait, WorstHarm, check, finds, kind_in_words,
         scenario::FindFacts,
         search::REPEATS,
-        system::{Faults, Hunted, hunted},
+        system::{Faults, Hunted, hunted, tolerable},
     },
     made_up::system::{cluster, sample_of_a_system, story},
     trial_scenario::prepare,
 };
 use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::Harm;
 use netsplit_protocol::events::EventKind;
 use netsplit_scenario::{Condition, Scenario, StepKind};
 use netsplit_spec::{
@@ -44,22 +45,28 @@ fn judged(story: &Story) -> RunResult {
 }
 
 /// Hunts on one made-up cluster that loses writes if `hurts` says so.
-fn hunt(cluster: &Inventory, runs: usize, by_chance: bool, hurts: impl Fn(&Recipe) -> bool) -> Vec<Trial> {
-    let search = Search::among(system().faults(cluster), 1, by_chance);
+fn hunt(
+    cluster: &Inventory,
+    runs: usize,
+    by_chance: bool,
+    hurts: impl Fn(&Recipe) -> bool,
+) -> Vec<HuntTrial> {
+    let search = HuntSearch::among(system().faults(cluster), 1, by_chance);
     let figures = judged(&story(cluster, None, false)).figures;
     let mut trials = Vec::new();
     for number in 1..=runs {
         let recipe = search.next(&trials, false);
-        let harm = hurts(&recipe).then(|| WorstHarm { kind: HarmKind::LostWrites, story: "lost".to_owned() });
+        let harm = hurts(&recipe).then(|| WorstHarm { kind: Harm::WrongData, story: "lost".to_owned() });
         let outcome = Some(TrialOutcome { harm, figures: figures.clone(), steps_s: 30.0, pause_s: 0.1 });
-        trials.push(Trial { number, recipe, outcome, error: None, took_s: 40.0 });
+        trials.push(HuntTrial { number, recipe, outcome, error: None, took_s: 40.0 });
     }
     trials
 }
 
 fn assert_can_run(recipe: &Recipe, cluster: &Inventory) {
-    let text = system().scenario(recipe, None);
-    let prepared = prepare(&text, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
+    let draft = system().scenario(recipe, None);
+    let text = draft.text();
+    let prepared = prepare(&draft, "one").unwrap_or_else(|error| panic!("{text}: {error}"));
     assert_eq!(prepared.unmet(cluster), [""; 0], "{text}");
 }
 
@@ -165,10 +172,10 @@ fn on_hosts_a_server_without_a_unit_is_only_paused() {
 #[test]
 fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
     let harm = |cluster: &Inventory, splits| {
-        let story = story(cluster, Some(system().tolerable(cluster)), splits).of_today();
+        let story = story(cluster, Some(tolerable(cluster)), splits).of_today();
         WorstHarm::of(&judged(&story), &story.events, cluster).map(|harm| harm.kind)
     };
-    assert_eq!(harm(&cluster(), true), Some(HarmKind::LostWrites));
+    assert_eq!(harm(&cluster(), true), Some(Harm::WrongData));
     assert_eq!(harm(&cluster(), false), None);
     let accepting = |change: fn(&mut Accept)| {
         let mut cluster = cluster();
@@ -176,16 +183,16 @@ fn writes_that_only_a_client_beside_a_node_lost_are_harm() {
         cluster
     };
     let lossy = accepting(|it| it.lost_writes = Some(CountLimit::AtMost(500)));
-    assert_eq!(harm(&lossy, true), Some(HarmKind::SplitBrain));
+    assert_eq!(harm(&lossy, true), Some(Harm::SplitBrain));
     let hasty = accepting(|it| it.outage = Some(TimeLimit::AtMost(Duration::from_secs(3))));
-    assert_eq!(harm(&hasty, false), Some(HarmKind::Outage));
-    assert_eq!(system().tolerable(&cluster()).outage_s(), Some(15.0));
+    assert_eq!(harm(&hasty, false), Some(Harm::Outage));
+    assert_eq!(tolerable(&cluster()).outage_s(), Some(15.0));
 }
 
 #[test]
 fn an_old_leader_that_never_steps_down_has_discarded_nothing() {
     let told = |story: &Story| WorstHarm::of(&judged(story), &story.events, &cluster()).unwrap().story;
-    let rejoins = story(&cluster(), Some(system().tolerable(&cluster())), true).of_today();
+    let rejoins = story(&cluster(), Some(tolerable(&cluster())), true).of_today();
     assert!(told(&rejoins).ends_with("was discarded"));
     let is_role = |kind| [EventKind::Role, EventKind::Writable].contains(&kind);
     let stays = rejoins.without(|event| is_role(event.kind()) && event.boot_ns > boot(20.0));
@@ -209,8 +216,8 @@ fn the_scenario_of_a_find() {
 fn the_scenario_of_a_find_fails_only_if_the_harm_shows() {
     let recipe = Recipe::of(&[(Disruption::Cut(RecipeCut::isolation(PeerGroup::Nodes)), Wait::Long)]);
     let lab = LabFacts::of_system("kv".to_owned(), vec!["QUORUM=\"2\"".to_owned()]);
-    let verdict = |kind: HarmKind, limit, splits| {
-        let harm = WorstHarm { kind, story: kind.to_string() };
+    let verdict = |kind: Harm, limit, splits| {
+        let harm = WorstHarm { kind, story: kind_in_words(kind).to_owned() };
         let outage = Some(TimeLimit::AtMost(Duration::from_secs(limit)));
         let facts = FindFacts {
             harm: &harm,
@@ -220,22 +227,22 @@ fn the_scenario_of_a_find_fails_only_if_the_harm_shows() {
             outage,
             limit: None,
         };
-        let scenario = Scenario::parse("s", "s", &system().scenario(&recipe, Some(&facts))).unwrap();
+        let scenario = Scenario::parse("s", "s", &system().scenario(&recipe, Some(&facts)).text()).unwrap();
         assert_eq!(scenario.lab.set, lab.set);
         RunResult::of("s", &scenario, &story(&cluster(), None, splits).events).verdict
     };
-    for kind in [HarmKind::LostWrites, HarmKind::SplitBrain] {
+    for kind in [Harm::WrongData, Harm::SplitBrain] {
         assert_eq!(
             [true, false].map(|splits| verdict(kind, 15, splits)),
             [RunVerdict::Fail, RunVerdict::Pass],
-            "{kind}"
+            "{kind:?}"
         );
     }
     assert_eq!(
-        [3, 15].map(|limit| verdict(HarmKind::Outage, limit, false)),
+        [3, 15].map(|limit| verdict(Harm::Outage, limit, false)),
         [RunVerdict::Fail, RunVerdict::Pass]
     );
-    assert_eq!(verdict(HarmKind::NotHealthy, 15, false), RunVerdict::Pass);
+    assert_eq!(verdict(Harm::NoRecovery, 15, false), RunVerdict::Pass);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::{
 
 use crate::{
     crew::{ClusterPool, Job},
-    hunt::{HarmKind, HuntListener, HuntNotice, HuntResult, HuntSettings, JOURNAL, run},
+    hunt::{HuntListener, HuntNotice, HuntResult, HuntSettings, JOURNAL, run},
     made_up::{
         pool::well,
         system::{cluster, story},
@@ -19,6 +19,7 @@ use crate::{
 };
 use netsplit_base::errors::Failure;
 use netsplit_check::verdict::RunResult;
+use netsplit_history::Harm;
 use netsplit_scenario::LabNeeds;
 use netsplit_spec::{
     accept::CountLimit,
@@ -163,7 +164,7 @@ fn a_hunt_goes_on_from_its_journal_and_shrinks_its_find() {
     assert_eq!(hunt(folder.path(), true, 3).runs, 3);
     let result = hunt(folder.path(), true, 4);
     let [find] = &result.finds[..] else { panic!("{:?}", result.finds) };
-    assert_eq!((result.runs, result.errors, find.harm.kind, find.did), (7, 0, HarmKind::LostWrites, 3));
+    assert_eq!((result.runs, result.errors, find.harm.kind, find.did), (7, 0, Harm::WrongData, 3));
     assert_eq!(find.title, "packets to the data port from the other nodes to the leader vanish");
     assert_eq!(find.figures.lost_writes.value, Some(50.0));
 }

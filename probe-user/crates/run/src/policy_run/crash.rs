@@ -1,46 +1,32 @@
 //! `--then crash` for a scenario: its leader loses its power before the last fault ends.
 
-use toml_edit::{Array, DocumentMut, InlineTable, Item, Value};
-
-use super::{LeaderEvent, Times, limits, scenario::accept_table};
-use netsplit_scenario::{Scenario, Step, StepKind};
+use super::{LeaderEvent, RunTimes, limits};
+use netsplit_scenario::{
+    Condition, Scenario, Step, StepKind,
+    draft::{DraftSpan, DraftStep, ScenarioDraft},
+};
 use netsplit_spec::cluster::Inventory;
 
 /// Returns the text of a scenario with the same faults and a crash. It has none of the expectations, because they are about another run.
 pub fn with_a_crash(scenario: &Scenario, cluster: &Inventory) -> String {
-    let mut file: DocumentMut = scenario.text.parse().unwrap_or_default();
     let mut cluster = Inventory {
         accept: scenario.accept.strictest(&cluster.accept, cluster.writers()),
         ..cluster.clone()
     };
     // The cluster has one more node to bring back.
     cluster.accept.recovery = None;
-    let times = Times::of(&cluster, None).longer();
-    let mut steps = match file.remove("step").map(Item::into_value) {
-        Some(Ok(Value::Array(steps))) => steps,
-        _ => Array::new(),
+    let times = RunTimes::of(&cluster, None).longer();
+    let crash = ScenarioDraft {
+        title: format!("{}; then the leader crashes", scenario.title.trim_end_matches('.')),
+        accept: limits::of_a_policy(&cluster, times, Some(LeaderEvent::Crash)),
+        steps: vec![
+            DraftStep::power_off_the_leader(),
+            DraftStep::wait(DraftSpan::whole_seconds(times.outage_s)),
+            DraftStep::until(Condition::Writing, DraftSpan::whole_seconds(times.after_s)),
+        ],
+        ..ScenarioDraft::default()
     };
-    let kept = steps_before_the_crash(&scenario.steps);
-    while steps.len() > kept {
-        steps.remove(kept);
-    }
-    steps.push(InlineTable::from_iter([("power_off", Value::from(true)), ("node", Value::from("@leader"))]));
-    steps.push(InlineTable::from_iter([("wait", format!("{}s", times.outage_s))]));
-    steps.push(InlineTable::from_iter([
-        ("until", "writing".to_owned()),
-        ("within", format!("{}s", times.after_s)),
-    ]));
-    for step in steps.iter_mut() {
-        step.decor_mut().set_prefix("\n  ");
-    }
-    steps.set_trailing("\n");
-    for key in ["expect", "deviation", "document", "row", "accept"] {
-        file.remove(key);
-    }
-    file["title"] = format!("{}; then the leader crashes", scenario.title.trim_end_matches('.')).into();
-    file["step"] = steps.into();
-    let limits = limits::of_a_policy(&cluster, times, Some(LeaderEvent::Crash));
-    format!("{file}\n{}\n", accept_table(&limits, None))
+    crash.text_after(scenario, steps_before_the_crash(&scenario.steps))
 }
 
 /// Returns the number of steps before those that end the last fault. That is all of them if none ends it.

@@ -1,12 +1,19 @@
-//! The scenario for which a policy stands: that of a map's cut, with the policy's rules.
+//! The scenario for which a policy stands: apply it, wait for a failover, and revert it.
+//!
+//! A map runs each of its cuts with the same [times](RunTimes) and default limits.
+
+mod crash;
+pub(crate) mod limits;
+mod times;
 
 use std::time::Duration;
 
-use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, Value, value};
-
-use super::{
-    Times, limits,
-    scenario::{accept_table, holding, steps_around},
+use netsplit_scenario::{
+    Condition,
+    draft::{
+        DraftAction, DraftExpectation, DraftRules, DraftSpan, DraftStep, DraftStepKind, RequiredState,
+        ScenarioDraft,
+    },
 };
 use netsplit_spec::{
     cluster::Inventory,
@@ -14,9 +21,9 @@ use netsplit_spec::{
     system::SystemKind,
 };
 
-/// The steps that wait for the worst moment of a short cut. Such a cut would miss most rounds of Patroni.
-const BEFORE_A_RENEWAL: &str = "# The cut begins just before Patroni renews the leader key.\n\
-    [[step]]\nuntil = \"leader-renewed\"\nwithin = \"2 * loop_wait + 2s\"\n\n[[step]]\nwait = \"loop_wait - 800ms\"";
+pub use crash::with_a_crash;
+pub use times::RunTimes;
+pub(crate) use times::{await_a_failover, holding, watch_the_return};
 
 /// What happens to the leader while the cut holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,116 +48,114 @@ pub struct PolicyRun<'p> {
 impl PolicyRun<'_> {
     /// Returns how long the cut still holds after `then`.
     pub fn after_the_event(&self) -> Duration {
-        Duration::from_secs(Times::of(self.cluster, None).outage_s)
+        Duration::from_secs(RunTimes::of(self.cluster, None).outage_s)
     }
 
-    /// Returns the scenario's text. It names no other file.
-    pub fn scenario(&self) -> String {
-        let mut times = Times::of(self.cluster, self.length);
-        let mut title = self.policy.description.split_whitespace().collect::<Vec<_>>().join(" ");
-        let hold = |length: Duration, default_s| match self.length {
-            Some(_) => format!("[[step]]\nwait = \"{}s\"", length.as_secs_f64()),
-            None => holding(default_s, &self.cluster.accept),
-        };
+    pub fn scenario(&self) -> ScenarioDraft {
+        let mut times = RunTimes::of(self.cluster, self.length);
+        let mut title = self.title();
         let (length, after) = (self.length.unwrap_or_default(), self.after_the_event());
-        let under_the_cut = match self.then {
-            None => hold(length, times.hold_s),
-            Some(event) => {
-                let (words, step) = match event {
-                    LeaderEvent::Crash => {
-                        ("the leader crashes", "power_off = true\nnode = \"@leader\"".to_owned())
-                    }
-                    LeaderEvent::Switchover => ("a switchover", self.switchover()),
-                };
-                title = format!("{}; then {words}", title.trim_end_matches('.'));
-                let before = hold(length.saturating_sub(after), times.hold_s);
-                times = times.longer();
-                format!("{before}\n\n[[step]]\n{step}\n\n{}", hold(after, times.outage_s))
-            }
-        };
-        format!(
-            "title = {}\n\n{}\n\n{}\n",
-            Value::from(title),
-            accept_table(&limits::of_a_policy(self.cluster, times, self.then), None),
-            steps_around(self.cut().trim(), &under_the_cut, times)
-        )
-    }
-
-    /// Returns the text of the scenario that asks whether the leader survives a cut of this length.
-    pub fn survival(&self, length: Duration) -> String {
-        let times = Times::of(self.cluster, Some(length));
-        let title = self.policy.description.split_whitespace().collect::<Vec<_>>().join(" ");
-        let title = format!(
-            "{}; the leader survives {} s of that",
-            title.trim_end_matches('.'),
-            length.as_secs_f64()
-        );
-        let is_patroni = self.cluster.kind() == SystemKind::Patroni;
-        let mut parts = vec![
-            format!("title = {}", Value::from(title)),
-            accept_table(&limits::of_a_short_cut(&self.cluster.accept, times), None),
-        ];
-        if is_patroni {
-            parts.push(BEFORE_A_RENEWAL.to_owned());
-        }
-        parts.push(self.cut().trim().to_owned());
-        parts.push(format!("[[step]]\nwait = \"{}s\"\n\n[[step]]\nrevert = true", length.as_secs_f64()));
-        let after = if is_patroni {
-            "2 * retry_timeout + loop_wait".to_owned()
+        let mut faults = vec![self.cut()];
+        if let Some(event) = self.then {
+            let (words, steps) = match event {
+                LeaderEvent::Crash => ("the leader crashes", vec![DraftStep::power_off_the_leader()]),
+                LeaderEvent::Switchover => ("a switchover", self.switchover()),
+            };
+            title = format!("{}; then {words}", title.trim_end_matches('.'));
+            faults.extend(self.hold(length.saturating_sub(after), times.hold_s));
+            faults.extend(steps);
+            faults.extend(self.hold(after, times.outage_s));
+            times = times.longer();
         } else {
-            format!("{}s", times.after_s)
-        };
-        parts.push(format!("# A request that met the cut can fail later.\n[[step]]\nwait = \"{after}\""));
-        parts.extend(self.signs_of_survival().iter().map(|keys| format!("[[expect]]\n{keys}")));
-        parts.join("\n\n") + "\n"
+            faults.extend(self.hold(length, times.hold_s));
+        }
+        ScenarioDraft {
+            title,
+            accept: limits::of_a_policy(self.cluster, times, self.then),
+            steps: times.steps_around(faults),
+            ..ScenarioDraft::default()
+        }
     }
 
-    /// Returns the keys of each expectation that the leader is neither demoted nor replaced.
-    fn signs_of_survival(&self) -> Vec<String> {
+    /// Returns the scenario that asks whether the leader survives a cut of this length.
+    pub fn survival(&self, length: Duration) -> ScenarioDraft {
+        let (times, seconds) = (RunTimes::of(self.cluster, Some(length)), length.as_secs_f64());
+        let mut steps = Vec::new();
+        let mut after = DraftSpan::whole_seconds(times.after_s);
+        if self.cluster.kind() == SystemKind::Patroni {
+            // That is the worst moment for a short cut, which would miss most rounds of Patroni.
+            let renewal =
+                DraftStep::until(Condition::LeaderRenewed, DraftSpan::Formula("2 * loop_wait + 2s"));
+            steps.push(renewal.explained("The cut begins just before Patroni renews the leader key."));
+            steps.push(DraftStep::wait(DraftSpan::Formula("loop_wait - 800ms")));
+            after = DraftSpan::Formula("2 * retry_timeout + loop_wait");
+        }
+        steps.extend([
+            self.cut(),
+            DraftStep::wait(DraftSpan::Seconds(seconds)),
+            DraftStep::revert(),
+            DraftStep::wait(after).explained("A request that met the cut can fail later."),
+        ]);
+        ScenarioDraft {
+            title: format!("{}; the leader survives {seconds} s of that", self.title().trim_end_matches('.')),
+            accept: limits::of_a_short_cut(&self.cluster.accept, times),
+            steps,
+            expectations: Some(self.signs_of_survival()),
+            ..ScenarioDraft::default()
+        }
+    }
+
+    /// Returns the policy's description in one line.
+    fn title(&self) -> String {
+        self.policy.description.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns the steps that hold the cut: for exactly `part` if the user has named the cut's length, or else for about `default_s`.
+    fn hold(&self, part: Duration, default_s: u64) -> Vec<DraftStep> {
+        if self.length.is_some() {
+            vec![DraftStep::wait(DraftSpan::Seconds(part.as_secs_f64()))]
+        } else {
+            holding(default_s, &self.cluster.accept)
+        }
+    }
+
+    /// Returns the expectations that the leader is neither demoted nor replaced.
+    fn signs_of_survival(&self) -> Vec<DraftExpectation> {
         let mut all = Vec::new();
         let is_postgres = self.cluster.kind().profile().replays_a_log;
         if is_postgres
             && self.cluster.clone().spelled_out().nodes_with_data().all(|node| node.socket_dir.is_some())
         {
             if self.cluster.setup().standby_cluster.is_none() {
-                all.push(
-                    "that = \"inside\"\nnode = \"@leader\"\nwritable = true\nthroughout = true\nuntil = \"end\"".to_owned(),
-                );
+                all.push(DraftExpectation::LeaderStaysWritable);
             }
         } else if self.cluster.kind() == SystemKind::Patroni {
-            all.push("that = \"log\"\nlacks = \"Demoting self\"".to_owned());
+            all.push(DraftExpectation::NoDemotion);
         }
-        all.push("that = \"leader-unchanged\"".to_owned());
+        all.push(DraftExpectation::LeaderUnchanged);
         if let Some(most) = self.cluster.accept.outage_s() {
-            all.push(format!("that = \"writes-stop\"\nat_most = \"{most}s\""));
+            all.push(DraftExpectation::OutageAtMost(DraftSpan::Seconds(most)));
         }
         all
     }
 
-    /// Returns the step that applies the policy, with the policy's own text and comments.
-    fn cut(&self) -> String {
-        let mut policy: DocumentMut = self.text.parse().unwrap_or_default();
-        let mut step = Table::from_iter([("as", value("cut"))]);
-        step.extend(["rule", "topology"].into_iter().filter_map(|key| Some((key, policy.remove(key)?))));
-        let mut scenario = DocumentMut::new();
-        scenario.insert("step", Item::ArrayOfTables(ArrayOfTables::from_iter([step])));
-        scenario.to_string()
+    fn cut(&self) -> DraftStep {
+        let rules = DraftRules::OfPolicy(self.text.to_owned());
+        DraftStepKind::Cut { name: Some("cut".to_owned()), must_hit: true, rules }.into()
     }
 
-    /// Returns the keys of the step that switches over. If the policy cuts no single standby, Patroni chooses.
-    fn switchover(&self) -> String {
-        let request = |to: &Value| format!("switchover = {to}\nas = \"switchover\"");
-        let Some(standby) = self.cut_standby().map(|role| Value::from(role.to_string())) else {
-            return request(&Value::from(true));
-        };
-        if self.cluster.system.is_some() || self.cluster.nodes.iter().any(|node| node.socket_dir.is_none()) {
-            return request(&standby);
+    /// Returns the steps that switch over. If the policy cuts no single standby, Patroni chooses.
+    fn switchover(&self) -> Vec<DraftStep> {
+        let standby = self.cut_standby();
+        let can_ask_nodes =
+            self.cluster.system.is_none() && self.cluster.nodes.iter().all(|node| node.socket_dir.is_some());
+        let mut steps = Vec::new();
+        if can_ask_nodes && let Some(node) = standby.clone() {
+            let why = Some("If that standby leads by now, a refusal would say nothing about the cut.");
+            steps.push(DraftStepKind::Require { node, state: RequiredState::ReadOnly, why }.into());
         }
-        format!(
-            "# If that standby leads by now, a refusal would say nothing about the cut.\n\
-             until = \"inside\"\nnode = {standby}\nwritable = false\nwithin = \"2s\"\nrequired = true\n\n[[step]]\n{}",
-            request(&standby)
-        )
+        steps.push(DraftStep::act(DraftAction::Switchover { to: standby, name: Some("switchover") }, None));
+        steps
     }
 
     fn cut_standby(&self) -> Option<Role> {
@@ -184,7 +189,7 @@ mod tests {
         then: Option<LeaderEvent>,
     ) -> Scenario {
         let (policy, length) = (&parse("p", text).unwrap(), seconds.map(Duration::from_secs));
-        let text = PolicyRun { policy, text, cluster, length, then, leader: Some("db1") }.scenario();
+        let text = PolicyRun { policy, text, cluster, length, then, leader: Some("db1") }.scenario().text();
         Scenario::parse("s", "s", &text).unwrap_or_else(|error| panic!("{text}\n{error:?}"))
     }
 
@@ -241,7 +246,7 @@ mod tests {
         cluster.accept.outage = Some(TimeLimit::AtMost(Duration::from_secs(9)));
         let policy = &parse("p", text).unwrap();
         let run = PolicyRun { policy, text, cluster: &cluster, length: None, then: None, leader: None };
-        let scenario = Scenario::parse("s", "s", &run.survival(Duration::from_millis(2500))).unwrap();
+        let scenario = Scenario::parse("s", "s", &run.survival(Duration::from_millis(2500)).text()).unwrap();
         for part in ["wait = \"2.5s\"\n\n[[step]]\nrevert", "that = \"leader-unchanged\"", "at_most = \"9s\""]
         {
             assert!(scenario.text.contains(part), "{}", scenario.text);

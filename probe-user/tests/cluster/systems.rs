@@ -252,7 +252,7 @@ within = "5s"
 
 /// Returns the nodes of a cluster under Patroni as those of a system that commands describe.
 pub(crate) fn by_commands(cluster: &Inventory, password: &str) -> Inventory {
-    let mut system = SystemFile::parse(BY_COMMANDS, "system.toml").unwrap();
+    let mut system = SystemFile::parse(BY_COMMANDS, "system.toml").unwrap().system;
     system.set(&format!("PGPASSWORD={password}")).unwrap();
     let nodes = cluster.nodes.iter().map(|node| Node::new(&node.name, node.transport.clone(), node.address));
     Inventory { system: Some(system), ..Inventory::new("", Timings::none(), nodes.collect()) }
@@ -316,7 +316,7 @@ fn only_the_clients_hold_a_smart_shutdown() {
     let mut cluster = Lab::open(&name.0).unwrap().inventory().clone();
     let (dir, inventory) = (cluster.nodes[0].dir.clone().unwrap(), folder.path().join("inventory.toml"));
     (cluster.nodes[0].data_dir, cluster.nodes[0].socket_dir) = (None, None);
-    netsplit_fakes::save_inventory(&cluster, &inventory);
+    cluster.save(&inventory).unwrap();
     let (list, out) = (folder.path().join("list"), folder.path().join("out"));
     let steps = SMART.replace("DIR", dir.to_str().unwrap()).replace("LIST", list.to_str().unwrap());
     let output = output_of(

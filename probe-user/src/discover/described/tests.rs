@@ -8,7 +8,7 @@ use netsplit_protocol::{
     agent::{Agent, Answer, StopCheck},
     paths::{Arrival, Handshake, Outcome},
 };
-use netsplit_spec::{cluster::InventoryFile, system::SystemFile};
+use netsplit_spec::system::SystemFile;
 
 const FENCING: &str = "kind = 'postgres'\nfencing = true\nfenced = 'true'\nports = { postgres = 5432 }";
 
@@ -75,15 +75,15 @@ impl FakeHosts {
 
     /// Returns the inventory, and what was not found out.
     fn discover(&self, keys: &str, old: Option<&Inventory>) -> (Inventory, String) {
-        let system =
-            SystemFile::parse_for_either(&format!("[system]\nfailover = '5s'\n{keys}"), "s.toml").unwrap();
+        let system = SystemFile::parse_for_either(&format!("[system]\nfailover = '5s'\n{keys}"), "s.toml")
+            .unwrap()
+            .system;
         let query = Query {
             targets: (0..self.hosts.len()).rev().map(target).map(Named::Target).collect(),
             system: Some(DescribedSystem { file: "s.toml".into(), system }),
             ..Query::default()
         };
-        let old = old.map(|old| InventoryFile::new(old.clone(), BTreeMap::new()));
-        let found = discover::find(&query, old, &Context { hosts: self, notify: &|_| () }).unwrap();
+        let found = discover::find(&query, old.cloned(), &Context { hosts: self, notify: &|_| () }).unwrap();
         (Inventory::parse(&found.inventory, "found.toml").unwrap(), found.unknown.join("\n"))
     }
 }

@@ -6,7 +6,7 @@ use super::{Secrets, command::labels_a_secret};
 use crate::{
     application::Application,
     cluster::Inventory,
-    system::{ServerSpec, System},
+    system::{ServerSpec, System, SystemFile},
 };
 
 /// The keys of a scenario with a text that it looks for.
@@ -37,7 +37,10 @@ impl Secrets {
     pub fn add_inventory(&mut self, inventory: &Inventory) {
         self.add_name(&inventory.scope);
         inventory.machines().iter().for_each(|machine| self.add_name(&machine.name));
-        inventory.clients.iter().for_each(|client| self.add_name(&client.name));
+        let clients = inventory.declared_clients();
+        for client in &clients {
+            self.add_name(&client.name);
+        }
         if let Some(login) = &inventory.postgres {
             self.add_name(&login.user);
             self.add_name(&login.database);
@@ -48,7 +51,7 @@ impl Secrets {
             self.add(&login.password);
         }
         let addresses = (inventory.client.iter().map(|client| &client.connect))
-            .chain(inventory.clients.iter().filter_map(|client| client.connect.as_ref()))
+            .chain(clients.iter().filter_map(|client| client.connect.as_ref()))
             .chain(inventory.kubernetes.iter().filter_map(|kubernetes| kubernetes.reads.as_ref()))
             .chain(inventory.haproxy.iter().filter_map(|haproxy| haproxy.stats_url.as_ref()))
             .chain(&inventory.etcd.endpoints);
@@ -76,11 +79,12 @@ impl Secrets {
         for script in of_clients.chain([ready, fenced, links, warnings, setup].into_iter().flatten()) {
             self.add_script(script);
         }
-        for server in
-            system.lab_nodes.iter().flat_map(|servers| servers.values()).chain(system.server.values())
-        {
-            self.add_server(server);
-        }
+        system.server.values().for_each(|server| self.add_server(server));
+    }
+
+    pub(crate) fn add_system_file(&mut self, file: &SystemFile) {
+        self.add_system(&file.system);
+        file.node.iter().flat_map(|nodes| nodes.server.values()).for_each(|server| self.add_server(server));
     }
 
     fn add_server(&mut self, server: &ServerSpec) {

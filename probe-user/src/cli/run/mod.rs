@@ -40,7 +40,7 @@ use netsplit_protocol::{agent::Agent, cut::BackendChoice};
 use netsplit_report::{Paint, before_summary, details, main_timeline, suite::write as write_suite};
 use netsplit_run::{
     crew::{ClusterPool, GoOn},
-    map::with_a_crash,
+    policy_run::with_a_crash,
     runner::{Cluster, run as run_scenario},
     suite::{SUITE_FILE, Suite, SuiteOptions, run as run_suite},
 };

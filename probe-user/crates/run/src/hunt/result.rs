@@ -113,7 +113,7 @@ impl HuntResult {
     pub fn of(id: &str, entries: &[HuntJournalEntry]) -> Self {
         let trials = tried(entries);
         let outcomes: Vec<_> = trials.iter().flat_map(|trial| &trial.outcome).collect();
-        let Parts { begun, settings, environment, took_s } = Parts::of(entries);
+        let JournalParts { begun, settings, environment, took_s } = JournalParts::of(entries);
         // The `sum` of no numbers is -0.0.
         let steps_s = outcomes.iter().fold(0.0, |sum, outcome| sum + outcome.steps_s);
         let all_s = trials.iter().fold(0.0, |sum, trial| sum + trial.took_s);
@@ -148,7 +148,7 @@ impl HuntResult {
 
 /// What a journal says besides its trials. A hunt that was continued has several parts.
 #[derive(Default)]
-struct Parts<'j> {
+struct JournalParts<'j> {
     /// When the first part began.
     begun: Option<Timestamp>,
     /// The settings of the first part.
@@ -159,7 +159,7 @@ struct Parts<'j> {
     took_s: f64,
 }
 
-impl<'j> Parts<'j> {
+impl<'j> JournalParts<'j> {
     fn of(entries: &'j [HuntJournalEntry]) -> Self {
         let mut parts = Self::default();
         let mut earlier_parts_s = 0.0;

@@ -48,7 +48,7 @@ pub enum HuntNotice<'a> {
 }
 
 /// The state that all workers share.
-struct Shared<'s> {
+struct HuntState<'s> {
     journal: Journal<HuntJournalEntry>,
     trials: Vec<HuntTrial>,
     progress: &'s mut dyn HuntListener,
@@ -63,7 +63,7 @@ struct Hunt<'h> {
     began: Instant,
     /// Set when the first cluster exists.
     search: OnceLock<HuntSearch>,
-    shared: Mutex<Shared<'h>>,
+    shared: Mutex<HuntState<'h>>,
 }
 
 /// Hunts in this directory until the settings' time is over or `stop` returns true. Goes on with the hunt that the directory has, if it
@@ -83,17 +83,18 @@ pub fn run(
     let revision = Revision::CURRENT.number;
     journal.append(HuntJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone(), revision })?;
     let trials = tried(journal.entries());
-    let shared = Mutex::new(Shared { journal, trials, progress, broken: None });
+    let shared = Mutex::new(HuntState { journal, trials, progress, broken: None });
     let hunt = Hunt { settings, directory, stop, began: Instant::now(), search: OnceLock::new(), shared };
     search::work(&hunt, pools);
     let took_s = hunt.began.elapsed().as_secs_f64();
-    let Shared { mut journal, broken, .. } = hunt.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let HuntState { mut journal, broken, .. } =
+        hunt.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
     broken.map_or(Ok(()), Err)?;
     journal.append(HuntJournalEntry::Ended { took_s })?;
     Ok(HuntResult::of(&name(directory), journal.entries()))
 }
 
-impl Shared<'_> {
+impl HuntState<'_> {
     fn append(&mut self, entry: HuntJournalEntry) {
         if let Err(error) = self.journal.append_masked(entry) {
             self.broken.get_or_insert(error);
@@ -102,7 +103,7 @@ impl Shared<'_> {
 }
 
 impl<'h> Hunt<'h> {
-    fn shared(&self) -> MutexGuard<'_, Shared<'h>> {
+    fn shared(&self) -> MutexGuard<'_, HuntState<'h>> {
         // Each change to the shared state is complete, even if a worker panicked.
         lock(&self.shared)
     }
@@ -150,7 +151,7 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
             trial.number += 1;
         }
         shared.trials.push(trial.clone());
-        let Shared { trials, progress, .. } = &mut *shared;
+        let HuntState { trials, progress, .. } = &mut *shared;
         progress.notice(HuntNotice::Trial { trial: &trial, all: trials, left: self.left() });
         Some(trial)
     }
@@ -191,7 +192,7 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         if let Some(place) = shared.trials.iter_mut().find(|other| other.number == trial.number) {
             *place = trial.clone();
         }
-        let Shared { trials, progress, .. } = &mut *shared;
+        let HuntState { trials, progress, .. } = &mut *shared;
         progress.notice(HuntNotice::Trial { trial, all: trials, left: self.left() });
     }
 

@@ -33,9 +33,9 @@ pub struct HarmTrials<'t> {
 }
 
 /// The trials of each recipe.
-struct Tried<'t>(HashMap<&'t Recipe, Vec<&'t HuntTrial>>);
+struct RecipeTrials<'t>(HashMap<&'t Recipe, Vec<&'t HuntTrial>>);
 
-impl<'t> Tried<'t> {
+impl<'t> RecipeTrials<'t> {
     fn new(trials: &'t [HuntTrial]) -> Self {
         let mut tried: HashMap<_, Vec<_>> = HashMap::new();
         for trial in trials {
@@ -68,7 +68,7 @@ impl<'t> Tried<'t> {
 
 /// Returns the finds so far, the worst first.
 pub fn finds(trials: &[HuntTrial]) -> Vec<HarmTrials<'_>> {
-    let tried = Tried::new(trials);
+    let tried = RecipeTrials::new(trials);
     let mut stories: BTreeMap<&WorstHarm, Vec<&HuntTrial>> = BTreeMap::new();
     for trial in trials {
         if let Some(harm) = trial.harm() {
@@ -112,7 +112,7 @@ impl HuntSearch {
         if self.by_chance {
             return self.draw(&mut Rng::with_seed(self.seed.wrapping_add(trials.len() as u64)));
         }
-        let tried = Tried::new(trials);
+        let tried = RecipeTrials::new(trials);
         let confirms = last_part || self.faults.shrinks_first() || trials.len() % 2 == 1;
         let refined = if confirms { self.refine(trials, &tried, last_part) } else { None };
         refined.unwrap_or_else(|| self.explore(trials, &tried))
@@ -120,7 +120,7 @@ impl HuntSearch {
 
     /// Returns the next run that confirms or shrinks a find, beginning with the worst. Outages are many, so they wait for the last
     /// part.
-    fn refine(&self, trials: &[HuntTrial], tried: &Tried<'_>, last_part: bool) -> Option<Recipe> {
+    fn refine(&self, trials: &[HuntTrial], tried: &RecipeTrials<'_>, last_part: bool) -> Option<Recipe> {
         let worth = |found: &HarmTrials<'_>| last_part || found.harm.kind != Harm::Outage;
         finds(trials).into_iter().filter(worth).find_map(|found| {
             let small = found.smallest;
@@ -140,7 +140,7 @@ impl HuntSearch {
 
     /// Returns a recipe that was not tried: first the recipes that are likely to do harm, then those that are most unlike all before,
     /// and changes of recipes that did harm.
-    fn explore(&self, trials: &[HuntTrial], tried: &Tried<'_>) -> Recipe {
+    fn explore(&self, trials: &[HuntTrial], tried: &RecipeTrials<'_>) -> Recipe {
         if let Some(likely) = self.next_likely(tried) {
             // There are many pairs. They get two of four runs, and random recipes find other harm meanwhile.
             if likely.0.len() == 1 || trials.len() % 4 < 2 {
@@ -158,7 +158,7 @@ impl HuntSearch {
 
     /// Returns the first likely recipe that was not tried. A step that does harm by itself hides what it does with others, so the
     /// recipes with such a step come last.
-    fn next_likely(&self, tried: &Tried<'_>) -> Option<&Recipe> {
+    fn next_likely(&self, tried: &RecipeTrials<'_>) -> Option<&Recipe> {
         let untried = self.likely.iter().filter(|recipe| tried.of(recipe).is_empty());
         untried.min_by_key(|recipe| recipe.0.len() > 1 && tried.has_harmful_step(recipe))
     }

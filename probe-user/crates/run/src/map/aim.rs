@@ -23,7 +23,7 @@ const MOST_ALIGNMENTS: usize = 20;
 /// How many new labs a run tries, to find one in which its connection has the direction of the survey.
 const MOST_NEW_LABS: usize = 4;
 
-pub(super) struct Aim<'a> {
+pub(super) struct CutAim<'a> {
     pub(super) survey: &'a Survey,
     /// The directory of the map.
     pub(super) directory: &'a Path,
@@ -40,7 +40,7 @@ pub(super) struct Aimed {
     pub(super) opened_by: Vec<String>,
 }
 
-impl Aim<'_> {
+impl CutAim<'_> {
     /// `earlier` is the number of runs that have shown what the cut does.
     pub(super) fn at(
         &self,

@@ -82,7 +82,7 @@ impl UsualFailover {
         times: RunTimes,
         cut_inside: Option<&str>,
     ) -> MapOutcome {
-        let Some(moments) = Moments::of(&result) else {
+        let Some(moments) = LossMoments::of(&result) else {
             let doubt = Some("the run ended before the loss of the leader".to_owned());
             return MapOutcome { doubt, ..MapOutcome::of(result, cluster, times, cut_inside) };
         };
@@ -204,7 +204,7 @@ fn has_as_much(usual: &MapOutcome, kind: FigureKind, value: Option<f64>) -> bool
 
 /// The moments of a run that takes the leader away, in seconds from its zero.
 #[expect(clippy::struct_field_names, reason = "`_s` is their unit")]
-struct Moments {
+struct LossMoments {
     /// The beginning of the first fault. That is the cut, if the run has one.
     first_fault_s: f64,
     /// The beginning of the last fault, which takes the leader away.
@@ -215,7 +215,7 @@ struct Moments {
     healed_s: f64,
 }
 
-impl Moments {
+impl LossMoments {
     /// Reads the moments from the steps. `None` if the run had no fault, or ended within one of these steps.
     fn of(result: &RunResult) -> Option<Self> {
         let steps: Vec<_> = result.steps.iter().take_while(|step| !ends_the_faults(step)).collect();
@@ -260,7 +260,7 @@ fn ends_the_faults(step: &StepRecord) -> bool {
     matches!(step.does, None | Some(StepDoes::Revert))
 }
 
-/// The cluster at the [`Moments`] of a run. With shards, it is the first one, whose leader the map takes away.
+/// The cluster at the [`LossMoments`] of a run. With shards, it is the first one, whose leader the map takes away.
 struct Views {
     before_cut: View,
     before_loss: View,
@@ -268,7 +268,7 @@ struct Views {
 }
 
 impl Views {
-    fn at(moments: &Moments, events: &[Event]) -> Self {
+    fn at(moments: &LossMoments, events: &[Event]) -> Self {
         let (groups, zero) = (by_group(events), zero(events));
         let ordered = groups.first().map_or_default(|group| in_order(&group.events));
         Self {

@@ -11,13 +11,13 @@ use jiff::Timestamp;
 use super::{
     End, Flow, JOURNAL, Layout, MapJournalEntry, MapOutcome, MapResult, MapSettings, MapTrial, Shape, Survey,
     Surveyed, Tier,
-    aim::{Aim, Aimed},
+    aim::{Aimed, CutAim},
     driver::{has_several_writable_nodes, has_used},
     failover::UsualFailover,
     journal::{last_settings, surveyed},
     read_journal,
     scenario::CutScenario,
-    search::{MapSearch, NextRun, Progress},
+    search::{MapProgress, MapSearch, NextRun},
 };
 use crate::{
     crew::{
@@ -196,7 +196,7 @@ pub fn run(
     if let Some(survey) = surveyed(journal.entries()).cloned() {
         progress.notice(MapNotice::Planned(&MapResult::of(&id, journal.entries())));
         let search = MapSearch::of(&survey, settings, journal.entries());
-        let shared = Mutex::new(Shared { journal, search, begun: 0, progress, broken: None });
+        let shared = Mutex::new(MapState { journal, search, begun: 0, progress, broken: None });
         let map = Map { settings, survey: &survey, directory, stop, began, shared };
         search::work(&map, pools);
         let shared = map.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
@@ -213,11 +213,11 @@ struct Map<'m> {
     directory: &'m Path,
     stop: &'m (dyn Fn() -> bool + Sync),
     began: Instant,
-    shared: Mutex<Shared<'m>>,
+    shared: Mutex<MapState<'m>>,
 }
 
 /// The state that all workers share.
-struct Shared<'s> {
+struct MapState<'s> {
     journal: Journal<MapJournalEntry>,
     search: MapSearch<'s>,
     /// The number of the last run that began.
@@ -227,7 +227,7 @@ struct Shared<'s> {
     broken: Option<JournalError>,
 }
 
-impl Shared<'_> {
+impl MapState<'_> {
     fn append(&mut self, entry: MapJournalEntry) {
         if let Err(error) = self.journal.append_masked(entry) {
             self.broken.get_or_insert(error);
@@ -236,7 +236,7 @@ impl Shared<'_> {
 }
 
 impl<'m> Map<'m> {
-    fn shared(&self) -> MutexGuard<'_, Shared<'m>> {
+    fn shared(&self) -> MutexGuard<'_, MapState<'m>> {
         lock(&self.shared)
     }
 
@@ -322,7 +322,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         trial: &MapTrial,
     ) -> Result<(MapOutcome, String), NoOutcome> {
         let earlier = self.shared().search.runs(trial.tier, &trial.shape).decided().count();
-        let aim = Aim { survey: self.survey, directory: self.directory, stop: self.stop };
+        let aim = CutAim { survey: self.survey, directory: self.directory, stop: self.stop };
         let Aimed { ref layout, ref shape, has_turned, opened_by } = aim.at(pool, trial, earlier)?;
         let then = if trial.tier == Tier::Failovers { self.settings.leader_loss } else { None };
         let cluster = pool.inventory(&LabNeeds::default()).cloned();
@@ -391,9 +391,9 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         }
         let mut shared = self.shared();
         shared.append(MapJournalEntry::Tried(Box::new(trial.clone())));
-        let Shared { search, progress, .. } = &mut *shared;
+        let MapState { search, progress, .. } = &mut *shared;
         search.end(trial.clone());
-        let Progress { done, all } = search.progress();
+        let MapProgress { done, all } = search.progress();
         let wanted = Tier::EACH.into_iter().filter(|tier| search.wants(*tier));
         let left = wanted.map(|tier| search.time_left(tier)).sum::<Duration>().min(self.time_to_begin());
         progress.notice(MapNotice::Tried { trial: &trial, survey: self.survey, done, all, left });

@@ -1,7 +1,7 @@
 //! Decides what a map tries next. A function of the journal, so a map can go on where it was stopped.
 //!
 //! For example, a leader and two followers have four cuts in the tier `links`. The map begins with `leader ✂ all others`. If that run
-//! shows nothing, the cut needs another one. The map then goes on in this order, as [`Turn`] decides:
+//! shows nothing, the cut needs another one. The map then goes on in this order, as [`TaskTurn`] decides:
 //!
 //! 1. `leader ✂ follower` and `follower ✂ other follower`, which have the rank 0;
 //! 2. `follower ✂ all others`, which has the rank 1;
@@ -39,7 +39,7 @@ pub(super) struct NextRun {
 }
 
 /// How far a map is with the cuts that it wants.
-pub(super) struct Progress {
+pub(super) struct MapProgress {
     /// The number of cuts that need no further run in any tier.
     pub(super) done: usize,
     pub(super) all: usize,
@@ -47,12 +47,12 @@ pub(super) struct Progress {
 
 /// A cut to try in a tier. The same cut can be a task of its own tier, and one of the tier `failovers`.
 #[derive(Clone, Copy)]
-struct Task<'s> {
+struct MapTask<'s> {
     tier: Tier,
     shape: &'s Shape,
 }
 
-impl Task<'_> {
+impl MapTask<'_> {
     /// The loss of the leader without a cut.
     const WITHOUT_CUT: Self = Self { tier: Tier::Failovers, shape: &Shape::NO_CUT };
 
@@ -68,7 +68,7 @@ impl Task<'_> {
 
 /// The position of a task in the queue. The fields decide in their order, and `false` or the smaller number comes first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Turn {
+struct TaskTurn {
     /// The runs without a cut come first, because the tier `failovers` waits for them.
     has_cut: bool,
     is_in_tier_all: bool,
@@ -113,7 +113,7 @@ impl<'s> MapSearch<'s> {
         self.runs.get(&tier).and_then(|runs| runs.get(shape)).unwrap_or(const { &Runs::NONE })
     }
 
-    fn runs_of(&self, task: Task<'_>) -> &Runs {
+    fn runs_of(&self, task: MapTask<'_>) -> &Runs {
         self.runs(task.tier, task.shape)
     }
 
@@ -123,7 +123,7 @@ impl<'s> MapSearch<'s> {
 
     /// Returns the runs that lose the leader without a cut.
     pub(super) fn without_cut(&self) -> &Runs {
-        self.runs_of(Task::WITHOUT_CUT)
+        self.runs_of(MapTask::WITHOUT_CUT)
     }
 
     pub(super) fn usual_failover(&self) -> UsualFailover {
@@ -145,13 +145,13 @@ impl<'s> MapSearch<'s> {
     }
 
     /// Returns the cuts that a tier lists.
-    fn cuts(&self, tier: Tier) -> impl Iterator<Item = Task<'_>> {
-        self.tiers[&tier].shapes.iter().map(move |shape| Task { tier, shape })
+    fn cuts(&self, tier: Tier) -> impl Iterator<Item = MapTask<'_>> {
+        self.tiers[&tier].shapes.iter().map(move |shape| MapTask { tier, shape })
     }
 
     /// Returns the drops from which the tier `failovers` takes the survived ones, each in its own tier. They are those of `flows` or
     /// `links`, whichever is wanted. If neither is, they are those of both.
-    fn drops(&self) -> impl Iterator<Item = Task<'_>> {
+    fn drops(&self) -> impl Iterator<Item = MapTask<'_>> {
         let sources: &[Tier] = match (self.wants(Tier::Flows), self.wants(Tier::Links)) {
             (true, false) => &[Tier::Flows],
             (false, true) => &[Tier::Links],
@@ -170,22 +170,22 @@ impl<'s> MapSearch<'s> {
     }
 
     /// Returns what a tier has to try, as far as that is known by now. Finished tasks are among them.
-    fn tasks(&self, tier: Tier) -> Vec<Task<'_>> {
+    fn tasks(&self, tier: Tier) -> Vec<MapTask<'_>> {
         if tier != Tier::Failovers {
             return self.cuts(tier).collect();
         }
-        let mut tasks = vec![Task::WITHOUT_CUT];
+        let mut tasks = vec![MapTask::WITHOUT_CUT];
         if self.lacks_usual_failover() {
             return tasks;
         }
         // If no other tier tries a drop, this one has to find out whether the cluster survives it.
         tasks.extend(self.drops().filter(|task| !self.wants(task.tier)));
         let survived = self.drops().filter(|task| self.runs_of(*task).can_be_latent());
-        tasks.extend(survived.map(|task| Task { tier: Tier::Failovers, ..task }));
+        tasks.extend(survived.map(|task| MapTask { tier: Tier::Failovers, ..task }));
         tasks
     }
 
-    fn wanted_tasks(&self) -> impl Iterator<Item = Task<'_>> {
+    fn wanted_tasks(&self) -> impl Iterator<Item = MapTask<'_>> {
         Tier::EACH.into_iter().filter(|tier| self.wants(*tier)).flat_map(|tier| self.tasks(tier))
     }
 
@@ -220,16 +220,16 @@ impl<'s> MapSearch<'s> {
         Some(next)
     }
 
-    fn can_begin(&self, task: Task<'_>) -> bool {
+    fn can_begin(&self, task: MapTask<'_>) -> bool {
         let runs = self.runs_of(task);
         let waits_for_usual_failover =
             task.is_compared() && self.without_cut().needs_a_run() && !self.has_first_runs_without_cut();
         runs.needs_a_run() && !runs.is_under_way && !waits_for_usual_failover
     }
 
-    fn turn(&self, task: Task<'_>) -> Turn {
+    fn turn(&self, task: MapTask<'_>) -> TaskTurn {
         let earlier_runs = self.runs_of(task).trials.len();
-        Turn {
+        TaskTurn {
             has_cut: task.has_cut(),
             is_in_tier_all: task.tier == Tier::All,
             rank: task.shape.rank(&self.survey.machines) + usize::from(earlier_runs > 0),
@@ -239,7 +239,7 @@ impl<'s> MapSearch<'s> {
     }
 
     /// Returns the times of a task's next run.
-    fn times(&self, task: Task<'_>) -> RunTimes {
+    fn times(&self, task: MapTask<'_>) -> RunTimes {
         let mut times = self.settings.times;
         if task.is_compared() {
             times = self.usual_failover().times(times);
@@ -292,12 +292,12 @@ impl<'s> MapSearch<'s> {
     }
 
     /// Counts the wanted cuts. A cut that two tiers try counts once.
-    pub(super) fn progress(&self) -> Progress {
+    pub(super) fn progress(&self) -> MapProgress {
         let mut is_done = HashMap::new();
         for task in self.wanted_tasks().filter(|task| task.has_cut()) {
             *is_done.entry(task.shape).or_insert(true) &= !self.runs_of(task).needs_a_run();
         }
-        Progress { done: is_done.values().filter(|is_done| **is_done).count(), all: is_done.len() }
+        MapProgress { done: is_done.values().filter(|is_done| **is_done).count(), all: is_done.len() }
     }
 
     /// Estimates how long the cuts of a tier still take, from the runs so far.

@@ -9,11 +9,12 @@ use std::{
 };
 
 use super::{
-    Layout, LeaderIs, Shape, Survey, Times,
+    Layout, LeaderIs, Shape, Survey,
     flows::{Flows, Phase},
     scenario::CutScenario,
     sets::has,
 };
+use crate::policy_run::RunTimes;
 use crate::runner::{Cluster, order_of_clients, resolve_by};
 use netsplit_base::{
     clock::{BootInstant, sleep},
@@ -25,6 +26,7 @@ use netsplit_protocol::{
     cut::{Cut, CutId, CutRequest, CutStatus, TcFlavour},
     events::{Event, EventSink, NodeRole},
 };
+use netsplit_scenario::draft::policy_text;
 use netsplit_spec::{
     cluster::Server,
     policy::{self, Roles},
@@ -42,7 +44,7 @@ pub enum Surveyed {
     /// Only calm times. It makes no fault.
     Calm,
     /// Also a failover: it cuts the leader off, with these times.
-    AlsoAFailover(Times),
+    AlsoAFailover(RunTimes),
 }
 
 /// Returns the machines with their roles now. Waits for a leader as long as a run does.
@@ -188,12 +190,13 @@ fn isolate_leader(
     cluster: &Cluster<'_>,
     survey: &Survey,
     mut roles: Roles,
-    times: Times,
+    times: RunTimes,
 ) -> Result<CutId, Failure> {
     let layout = &survey.machines;
     let leader = layout.leader().and_then(|leader| layout.index_of(&leader.name)).ok_or("no node leads")?;
     let shape = &Shape::Links(layout.links().into_iter().filter(|link| has(*link, leader)).collect());
-    let text = CutScenario { survey, shape, layout, times, then: None }.rules(cluster.inventory, "");
+    let text =
+        policy_text(&CutScenario { survey, shape, layout, times, then: None }.rules(cluster.inventory));
     let (inventory, cutting) = (cluster.inventory, cluster.cutting);
     let protect = cutting.protected(inventory);
     let request = CutRequest {

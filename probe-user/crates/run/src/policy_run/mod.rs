@@ -197,6 +197,15 @@ mod tests {
         format!("rule = [{{ action = 'drop', {keys} }}]")
     }
 
+    /// `--against` reports a scenario whose text has changed.
+    #[test]
+    fn the_text_of_a_policy_s_scenario() {
+        let text = "description = 'Cut.'\n\n# Why.\n[[rule]]\nnode = '@leader'\naction = 'drop'\n";
+        let crash = scenario(text, &patroni(), None, Some(LeaderEvent::Crash));
+        let plain = scenario(text, &patroni(), Some(30), None);
+        insta::assert_snapshot!([crash.text, with_a_crash(&plain, &patroni())].join("----\n"));
+    }
+
     #[test]
     fn the_scenario_has_the_rules_of_each_shipped_policy() {
         for folder in ["cuts", "topologies", "gray", "bad-wan"] {

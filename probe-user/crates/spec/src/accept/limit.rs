@@ -105,7 +105,7 @@ impl Limit {
     pub fn set(self, table: &mut Accept, most: f64) {
         match self.field {
             Field::Time(_, write) => {
-                write(table, Duration::try_from_secs_f64(most).map_or(TimeLimit::Any, TimeLimit::AtMost))
+                write(table, Duration::try_from_secs_f64(most).map_or(TimeLimit::Any, TimeLimit::AtMost));
             }
             Field::Count(_, write) if most.is_infinite() => write(table, CountLimit::Any(Any::Any)),
             Field::Count(_, write) => write(table, CountLimit::AtMost(most as u64)),

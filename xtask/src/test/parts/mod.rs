@@ -384,6 +384,7 @@ pub(super) const PARTS: &[Part] = &[
             "probe-user/crates/history",
             "probe-user/crates/lab",
             "probe-user/crates/run/src/map",
+            "probe-user/crates/run/src/policy_run",
             "probe-user/tests/cluster/lab/system.rs",
             "probe-user/tests/cluster/map.rs",
             "probe-user/tests/cluster/shapes.rs",

@@ -9,10 +9,11 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    HuntJournalEntry, HuntResult, HuntSettings, JOURNAL, Search, Trial, TrialOutcome, Wait, WorstHarm,
-    journal::{first_revision, tried},
+    HuntJournalEntry, HuntResult, HuntSearch, HuntSettings, HuntTrial, JOURNAL, TrialOutcome, Wait,
+    WorstHarm,
+    journal::tried,
     read_journal,
-    system::hunted,
+    system::{hunted, tolerable},
 };
 use crate::{
     crew::{
@@ -20,7 +21,7 @@ use crate::{
         search::{self, Cause, NoOutcome, Searching, TrialRun},
     },
     journal::{Journal, JournalError},
-    migration::with_topologies_of,
+    migration::as_meant_by_hunt,
     rebuild::name,
 };
 use netsplit_base::threads::lock;
@@ -43,13 +44,13 @@ pub enum HuntNotice<'a> {
     /// What happens to a lab.
     Lab(&'a str),
     /// A trial begins, or is over. `all` are the trials so far; those without an outcome are under way.
-    Trial { trial: &'a Trial, all: &'a [Trial], left: Duration },
+    Trial { trial: &'a HuntTrial, all: &'a [HuntTrial], left: Duration },
 }
 
 /// The state that all workers share.
-struct Shared<'s> {
+struct HuntState<'s> {
     journal: Journal<HuntJournalEntry>,
-    trials: Vec<Trial>,
+    trials: Vec<HuntTrial>,
     progress: &'s mut dyn HuntListener,
     /// The error of the journal, after which nothing more can be recorded.
     broken: Option<JournalError>,
@@ -61,8 +62,8 @@ struct Hunt<'h> {
     stop: &'h (dyn Fn() -> bool + Sync),
     began: Instant,
     /// Set when the first cluster exists.
-    search: OnceLock<Search>,
-    shared: Mutex<Shared<'h>>,
+    search: OnceLock<HuntSearch>,
+    shared: Mutex<HuntState<'h>>,
 }
 
 /// Hunts in this directory until the settings' time is over or `stop` returns true. Goes on with the hunt that the directory has, if it
@@ -82,17 +83,18 @@ pub fn run(
     let revision = Revision::CURRENT.number;
     journal.append(HuntJournalEntry::Begun { at: Timestamp::now(), settings: settings.clone(), revision })?;
     let trials = tried(journal.entries());
-    let shared = Mutex::new(Shared { journal, trials, progress, broken: None });
+    let shared = Mutex::new(HuntState { journal, trials, progress, broken: None });
     let hunt = Hunt { settings, directory, stop, began: Instant::now(), search: OnceLock::new(), shared };
     search::work(&hunt, pools);
     let took_s = hunt.began.elapsed().as_secs_f64();
-    let Shared { mut journal, broken, .. } = hunt.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let HuntState { mut journal, broken, .. } =
+        hunt.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
     broken.map_or(Ok(()), Err)?;
     journal.append(HuntJournalEntry::Ended { took_s })?;
     Ok(HuntResult::of(&name(directory), journal.entries()))
 }
 
-impl Shared<'_> {
+impl HuntState<'_> {
     fn append(&mut self, entry: HuntJournalEntry) {
         if let Err(error) = self.journal.append_masked(entry) {
             self.broken.get_or_insert(error);
@@ -101,7 +103,7 @@ impl Shared<'_> {
 }
 
 impl<'h> Hunt<'h> {
-    fn shared(&self) -> MutexGuard<'_, Shared<'h>> {
+    fn shared(&self) -> MutexGuard<'_, HuntState<'h>> {
         // Each change to the shared state is complete, even if a worker panicked.
         lock(&self.shared)
     }
@@ -112,7 +114,7 @@ impl<'h> Hunt<'h> {
 }
 
 impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
-    type Trial = Trial;
+    type Trial = HuntTrial;
     type Outcome = TrialOutcome;
 
     const NAME: &'static str = "hunt";
@@ -129,10 +131,10 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         healing_patience(Some(cluster))
     }
 
-    fn begin(&self, cluster: &Inventory) -> Option<Trial> {
+    fn begin(&self, cluster: &Inventory) -> Option<HuntTrial> {
         let search = self.search.get_or_init(|| {
             let faults = hunted(cluster.system_facts().as_ref()).faults(cluster);
-            Search::among(faults, self.settings.seed, self.settings.by_chance)
+            HuntSearch::among(faults, self.settings.seed, self.settings.by_chance)
         });
         let mut shared = self.shared();
         if self.left().is_zero() || (self.stop)() || shared.broken.is_some() {
@@ -143,27 +145,28 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         let recipe = search.next(&shared.trials, last_part);
         // The journal has the trials in the order in which they ended.
         let number = shared.trials.iter().map(|trial| trial.number).max().unwrap_or_default() + 1;
-        let mut trial = Trial { number, recipe, outcome: None, error: None, took_s: 0.0 };
+        let mut trial = HuntTrial { number, recipe, outcome: None, error: None, took_s: 0.0 };
         // A run that was interrupted, or whose line of the journal is damaged, keeps its directory.
         while self.directory.join(trial.directory()).exists() {
             trial.number += 1;
         }
         shared.trials.push(trial.clone());
-        let Shared { trials, progress, .. } = &mut *shared;
+        let HuntState { trials, progress, .. } = &mut *shared;
         progress.notice(HuntNotice::Trial { trial: &trial, all: trials, left: self.left() });
         Some(trial)
     }
 
-    fn outcome(&self, pool: &mut Pool, trial: &Trial) -> Result<TrialOutcome, NoOutcome> {
+    fn outcome(&self, pool: &mut Pool, trial: &HuntTrial) -> Result<TrialOutcome, NoOutcome> {
         let inventory = &pool
             .inventory(&LabNeeds::default())
             .cloned()
             .ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let hunted = hunted(inventory.system_facts().as_ref());
-        let revision = first_revision(self.shared().journal.entries());
+        let scenario =
+            as_meant_by_hunt(self.shared().journal.entries(), hunted.scenario(&trial.recipe, None));
         let run = TrialRun {
-            scenario: &with_topologies_of(revision, hunted.scenario(&trial.recipe, None)),
-            accept: &hunted.tolerable(inventory),
+            scenario: &scenario,
+            accept: &tolerable(inventory),
             directory: self.directory,
             id: &trial.directory(),
         };
@@ -181,19 +184,19 @@ impl<Pool: ClusterPool + ?Sized> Searching<Pool> for Hunt<'_> {
         Ok(outcome)
     }
 
-    fn end(&self, trial: Trial, outcome: Result<TrialOutcome, NoOutcome>, took: Duration) {
+    fn end(&self, trial: HuntTrial, outcome: Result<TrialOutcome, NoOutcome>, took: Duration) {
         let (outcome, error) = outcome.map_or_else(|why| (None, Some(why.said)), |it| (Some(it), None));
-        let trial = &Trial { outcome, error, took_s: took.as_secs_f64(), ..trial };
+        let trial = &HuntTrial { outcome, error, took_s: took.as_secs_f64(), ..trial };
         let mut shared = self.shared();
         shared.append(HuntJournalEntry::Tried(Box::new(trial.clone())));
         if let Some(place) = shared.trials.iter_mut().find(|other| other.number == trial.number) {
             *place = trial.clone();
         }
-        let Shared { trials, progress, .. } = &mut *shared;
+        let HuntState { trials, progress, .. } = &mut *shared;
         progress.notice(HuntNotice::Trial { trial, all: trials, left: self.left() });
     }
 
-    fn forget(&self, trial: &Trial) {
+    fn forget(&self, trial: &HuntTrial) {
         self.shared().trials.retain(|other| other.number != trial.number);
     }
 }

@@ -9,15 +9,15 @@ use std::{
 use jiff::Timestamp;
 
 use super::{
-    End, Flow, JOURNAL, Layout, MapJournalEntry, MapResult, MapSettings, MapTrial, Outcome, Shape, Survey,
+    End, Flow, JOURNAL, Layout, MapJournalEntry, MapOutcome, MapResult, MapSettings, MapTrial, Shape, Survey,
     Surveyed, Tier,
-    aim::{Aim, Aimed},
+    aim::{Aimed, CutAim},
     driver::{has_several_writable_nodes, has_used},
     failover::UsualFailover,
     journal::{last_settings, surveyed},
     read_journal,
     scenario::CutScenario,
-    search::{NextRun, Progress, Search},
+    search::{MapProgress, MapSearch, NextRun},
 };
 use crate::{
     crew::{
@@ -195,8 +195,8 @@ pub fn run(
     }
     if let Some(survey) = surveyed(journal.entries()).cloned() {
         progress.notice(MapNotice::Planned(&MapResult::of(&id, journal.entries())));
-        let search = Search::of(&survey, settings, journal.entries());
-        let shared = Mutex::new(Shared { journal, search, begun: 0, progress, broken: None });
+        let search = MapSearch::of(&survey, settings, journal.entries());
+        let shared = Mutex::new(MapState { journal, search, begun: 0, progress, broken: None });
         let map = Map { settings, survey: &survey, directory, stop, began, shared };
         search::work(&map, pools);
         let shared = map.shared.into_inner().unwrap_or_else(PoisonError::into_inner);
@@ -213,13 +213,13 @@ struct Map<'m> {
     directory: &'m Path,
     stop: &'m (dyn Fn() -> bool + Sync),
     began: Instant,
-    shared: Mutex<Shared<'m>>,
+    shared: Mutex<MapState<'m>>,
 }
 
 /// The state that all workers share.
-struct Shared<'s> {
+struct MapState<'s> {
     journal: Journal<MapJournalEntry>,
-    search: Search<'s>,
+    search: MapSearch<'s>,
     /// The number of the last run that began.
     begun: usize,
     progress: &'s mut dyn MapListener,
@@ -227,7 +227,7 @@ struct Shared<'s> {
     broken: Option<JournalError>,
 }
 
-impl Shared<'_> {
+impl MapState<'_> {
     fn append(&mut self, entry: MapJournalEntry) {
         if let Err(error) = self.journal.append_masked(entry) {
             self.broken.get_or_insert(error);
@@ -236,7 +236,7 @@ impl Shared<'_> {
 }
 
 impl<'m> Map<'m> {
-    fn shared(&self) -> MutexGuard<'_, Shared<'m>> {
+    fn shared(&self) -> MutexGuard<'_, MapState<'m>> {
         lock(&self.shared)
     }
 
@@ -266,7 +266,7 @@ impl<'m> Map<'m> {
 impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
     type Trial = MapTrial;
     /// With the text of a scenario that repeats the run.
-    type Outcome = (Outcome, String);
+    type Outcome = (MapOutcome, String);
 
     const NAME: &'static str = "map";
 
@@ -320,16 +320,16 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         &self,
         pool: &mut (dyn MapPool + 'p),
         trial: &MapTrial,
-    ) -> Result<(Outcome, String), NoOutcome> {
+    ) -> Result<(MapOutcome, String), NoOutcome> {
         let earlier = self.shared().search.runs(trial.tier, &trial.shape).decided().count();
-        let aim = Aim { survey: self.survey, directory: self.directory, stop: self.stop };
+        let aim = CutAim { survey: self.survey, directory: self.directory, stop: self.stop };
         let Aimed { ref layout, ref shape, has_turned, opened_by } = aim.at(pool, trial, earlier)?;
         let then = if trial.tier == Tier::Failovers { self.settings.leader_loss } else { None };
         let cluster = pool.inventory(&LabNeeds::default()).cloned();
         let cluster = cluster.ok_or_else(|| Cause::NotReady.with("there is no cluster".to_owned()))?;
         let cut = CutScenario { survey: self.survey, shape, layout, times: trial.times, then };
         let run = TrialRun {
-            scenario: &cut.text(&cluster, None, None),
+            scenario: &cut.draft(&cluster, None, None),
             accept: &cluster.accept,
             directory: self.directory,
             id: &trial.directory,
@@ -352,7 +352,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
             };
             usual.judge(result, &events, &cluster, trial.times, cut_inside)
         } else {
-            Outcome::of(result, &cluster, trial.times, cut_inside)
+            MapOutcome::of(result, &cluster, trial.times, cut_inside)
         };
         outcome.opened_by = opened_by;
         if let Some(takeover) = &mut outcome.takeover {
@@ -372,7 +372,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         {
             outcome.doubt = Some(ELSEWHERE.to_owned());
         }
-        let scenario = cut.text(&cluster, Some(&outcome), environment.as_ref());
+        let scenario = cut.draft(&cluster, Some(&outcome), environment.as_ref()).text();
         let mut shared = self.shared();
         let is_recorded =
             shared.journal.entries().iter().any(|entry| matches!(entry, MapJournalEntry::On(_)));
@@ -382,7 +382,7 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         Ok((outcome, scenario))
     }
 
-    fn end(&self, mut trial: MapTrial, outcome: Result<(Outcome, String), NoOutcome>, took: Duration) {
+    fn end(&self, mut trial: MapTrial, outcome: Result<(MapOutcome, String), NoOutcome>, took: Duration) {
         trial.took_s = took.as_secs_f64();
         trial.has_begun = outcome.as_ref().err().is_none_or(|why| why.cause == Cause::Unjudged);
         match outcome {
@@ -391,9 +391,9 @@ impl<'p> Searching<dyn MapPool + 'p> for Map<'_> {
         }
         let mut shared = self.shared();
         shared.append(MapJournalEntry::Tried(Box::new(trial.clone())));
-        let Shared { search, progress, .. } = &mut *shared;
+        let MapState { search, progress, .. } = &mut *shared;
         search.end(trial.clone());
-        let Progress { done, all } = search.progress();
+        let MapProgress { done, all } = search.progress();
         let wanted = Tier::EACH.into_iter().filter(|tier| search.wants(*tier));
         let left = wanted.map(|tier| search.time_left(tier)).sum::<Duration>().min(self.time_to_begin());
         progress.notice(MapNotice::Tried { trial: &trial, survey: self.survey, done, all, left });

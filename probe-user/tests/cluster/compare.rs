@@ -128,7 +128,7 @@ fn a_field_of_the_lab_is_varied_by_labs_that_differ_in_it() {
     let asked = comparison.cells.iter().map(|cell| {
         let run = &cell.runs[0];
         let result: RunResult = result(&bench.out().join(&run.directory));
-        let local = result.environment.and_then(|environment| environment.lab).map(|lab| lab.local);
+        let local = result.environment.and_then(|environment| environment.lab).and_then(|lab| lab.local);
         (cell.levels[0].clone(), run.lab.clone(), local)
     });
     let lab = |kind: &str| format!("{}-1-{kind}", bench.name.0);

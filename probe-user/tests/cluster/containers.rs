@@ -171,7 +171,7 @@ fn a_cluster_in_containers_fails_over_and_is_watched() {
 
     let (commands, paused) = (containers.file("commands.toml"), containers.file("paused.toml"));
     let own = Inventory::load(inventory.as_ref()).unwrap();
-    systems::by_commands(&own, "netsplit").save(&commands).unwrap();
+    systems::by_commands(&own, "netsplit").save(commands.as_ref()).unwrap();
     fs::write(&paused, systems::PAUSED).unwrap();
     systems::assert_measured(Target::Netns(name("pg1")).namespace_path(), || {
         let out = containers.file("paused");

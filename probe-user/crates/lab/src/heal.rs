@@ -21,11 +21,11 @@ impl Lab {
         Options {
             name: self.layout().name().clone(),
             timings: self.first_cluster().timings,
-            local: facts.map_or(plain.local, |facts| facts.local),
+            local: facts.and_then(|facts| facts.local).unwrap_or(plain.local),
             etcd: self.etcd_members(),
             watchdog: self.has_watchdog(),
             settings: facts.map_or_default(Settings::of),
-            patroni: facts.map_or_else(|| plain.patroni.clone(), |facts| facts.patroni.clone()),
+            patroni: facts.and_then(|facts| facts.patroni.clone()).unwrap_or_else(|| plain.patroni.clone()),
             system: SystemOptions::of(self.inventory()),
             patience: plain.patience,
         }

@@ -226,7 +226,7 @@ impl LabNeeds {
     fn unmet_etcd_members(&self, inventory: &Inventory, setup: &PatroniSetup) -> Option<UnmetNeed> {
         let wanted = self.etcd_members?;
         let actual = match &inventory.lab {
-            Some(lab) => usize::from(lab.etcd_members),
+            Some(lab) => lab.etcd_members.map_or(0, usize::from),
             None if inventory.other_store().is_some() => 0,
             None => inventory.etcd.endpoints.len(),
         };

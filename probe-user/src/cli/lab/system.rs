@@ -127,7 +127,7 @@ mod tests {
     fn each_shipped_system_is_short_and_is_found_by_its_name() {
         assert_eq!(examples::systems().count(), 7);
         for (name, text) in examples::systems().filter(|(name, _)| *name != "pacemaker") {
-            let system = load(Path::new(name)).expect(name);
+            let system = load(Path::new(name)).expect(name).system;
             assert_eq!(system.name.as_deref(), Some(name));
             assert!(
                 !system.packages.is_empty() && system.server.values().all(|it| it.unit.is_some()),

@@ -21,7 +21,7 @@ use crate::{
 use netsplit_lab::{EtcdMembers, Lab, LabName, Occupied, Options, Setting, Settings};
 use netsplit_protocol::{agent::Agent, cut::BackendChoice};
 use netsplit_run::runner::Cutting;
-use netsplit_scenario::{LabNeeds, PreparedScenario};
+use netsplit_scenario::PreparedScenario;
 use netsplit_spec::{
     cluster::{Inventory, LocalConnection, lab_setting},
     secrets::KNOWN,

@@ -19,7 +19,7 @@ pub(super) fn keep_runnable(suite: &mut Suite, main: &Options) -> miette::Result
     suite.leave_out(|prepared| missing(prepared).map(|error| with_help(error).to_string()));
 
     suite.leave_out(|prepared| {
-        let setting = setting_of_patroni(prepared, &main.system.as_ref()?.system)?;
+        let setting = setting_of_patroni(prepared, &main.system.as_ref()?.description.system)?;
         Some(format!("for another cluster: `{setting}` is a setting of Patroni"))
     });
     for scenario in &suite.left_out[before..] {

@@ -44,7 +44,7 @@ use netsplit_run::{
     runner::{Cluster, run as run_scenario},
     suite::{SUITE_FILE, Suite, SuiteOptions, run as run_suite},
 };
-use netsplit_scenario::{LabNeeds, PreparedScenario, Scenario};
+use netsplit_scenario::{PreparedScenario, Scenario};
 use netsplit_spec::{cluster::Inventory, document::FileKind};
 
 pub(super) use briefing::DryRun;

@@ -126,9 +126,9 @@ mod tests {
         let (_, number) = namespace_of(&Target::Local).unwrap();
         let lab = LabFacts {
             name: "two".to_owned(),
-            local: LocalConnection::Tcp,
-            patroni: "4.1.5".to_owned(),
-            etcd_members: 1,
+            local: Some(LocalConnection::Tcp),
+            patroni: Some("4.1.5".to_owned()),
+            etcd_members: Some(1),
             set: Vec::new(),
             tags: Vec::new(),
         };

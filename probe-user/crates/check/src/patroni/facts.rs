@@ -21,7 +21,10 @@ fn timings_in_words(Timings { ttl, loop_wait, retry_timeout }: Timings) -> Strin
 
 fn lab_in_words(lab: &LabFacts) -> String {
     let changes = lab.set.iter().filter(|it| !it.starts_with("haproxy.")).chain(&lab.tags).cloned();
-    std::iter::once(format!("{} etcd", lab.etcd_members)).chain(changes).collect::<Vec<_>>().join(", ")
+    std::iter::once(format!("{} etcd", lab.etcd_members.unwrap_or(0)))
+        .chain(changes)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Returns the settings that decide how the cluster reacts to a fault. Rare ones are left out unless they are set.

@@ -53,9 +53,13 @@ impl SimilarLab {
 
     /// Repeats the options and the settings with which the run's lab was made.
     fn copy_the_lab(&mut self, run: &Run<'_>, lab: &LabFacts) {
-        self.add("--patroni", &lab.patroni);
-        if lab.etcd_members == 3 || is_pooled(lab) && lab.etcd_members == 1 {
-            self.add("--etcd", &lab.etcd_members.to_string());
+        if let Some(version) = &lab.patroni {
+            self.add("--patroni", version);
+        }
+        if let Some(members) = lab.etcd_members
+            && (members == 3 || is_pooled(lab) && members == 1)
+        {
+            self.add("--etcd", &members.to_string());
         }
         for tag in &lab.tags {
             self.add("--tag", tag);

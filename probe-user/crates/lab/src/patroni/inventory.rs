@@ -59,9 +59,9 @@ pub(crate) fn of_cluster(layout: &Layout, options: &Options, shape: &Shape) -> I
         haproxy: haproxy_endpoints(layout, shape, entry),
         lab: Some(LabFacts {
             name: layout.name().to_string(),
-            local: options.local,
-            patroni: options.patroni.clone(),
-            etcd_members: shape.etcd.len().try_into().unwrap_or(u8::MAX),
+            local: Some(options.local),
+            patroni: Some(options.patroni.clone()),
+            etcd_members: Some(shape.etcd.len().try_into().unwrap_or(u8::MAX)),
             set: options.settings.texts(),
             tags: options.settings.tags.iter().map(ToString::to_string).collect(),
         }),

@@ -183,7 +183,7 @@ impl Lab {
     }
 
     pub(crate) fn etcd_members(&self) -> EtcdMembers {
-        match self.inventory().lab.as_ref().map(|lab| lab.etcd_members) {
+        match self.inventory().lab.as_ref().and_then(|lab| lab.etcd_members) {
             Some(3..) => EtcdMembers::Three,
             _ => EtcdMembers::One,
         }

@@ -276,7 +276,7 @@ mod tests {
             options
         };
         let usual = pooled(&["cluster.nodes=5"]).inventory();
-        assert_eq!(usual.lab.as_ref().unwrap().local, LocalConnection::Socket);
+        assert_eq!(usual.lab.as_ref().unwrap().local, Some(LocalConnection::Socket));
         assert_eq!((usual.etcd.endpoints.len(), usual.haproxy.as_ref().unwrap().on.len()), (5, 5));
         assert!(usual.nodes.iter().all(|node| node.pgbouncer.is_some()));
         assert_eq!(usual.written_to(), "host=10.88.0.100 port=5000");

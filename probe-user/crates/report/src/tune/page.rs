@@ -40,7 +40,7 @@ pub fn html(answer: &Answer) -> String {
     } };
     let measured = html! { p { (answer.today()) } (table("Settings that were measured", &COLUMNS, &rows)) p.quiet { (LEGEND) } (plot(answer)) };
     let twin = html! {
-        p { "Patroni " (lab.patroni) @for setting in lab.set.iter().chain(&lab.tags) { ", " code { (setting) } } "." }
+        p { "Patroni " (lab.patroni.as_deref().unwrap_or_default()) @for setting in lab.set.iter().chain(&lab.tags) { ", " code { (setting) } } "." }
     };
     let sections = [
         Section::new("measured", "What was measured", measured),

@@ -102,7 +102,7 @@ impl ClusterPool for MadeUp {
         let mut inventory = Inventory::parse(INVENTORY, "x.toml")?;
         inventory.timings.ttl = cluster.ttl.unwrap_or(inventory.timings.ttl);
         if let Some(lab) = &mut inventory.lab {
-            lab.local = cluster.local.unwrap_or(lab.local);
+            lab.local = cluster.local.or(lab.local);
         }
         self.standing.push((cluster.clone(), inventory));
         Ok(())

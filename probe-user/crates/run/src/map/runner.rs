@@ -35,7 +35,7 @@ use netsplit_base::{
 };
 use netsplit_protocol::{agent::Connection, events::Revision};
 use netsplit_scenario::LabNeeds;
-use netsplit_spec::cluster::Inventory;
+use netsplit_spec::cluster::{Inventory, LocalConnection};
 
 /// How long a lab may need to be healthy before it is replaced. Each run has waited for its recovery already.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -94,8 +94,11 @@ impl MapSettings {
 
     /// Returns a checksum of all in an inventory that decides what a cut does. It is FNV-1a, which stays the same in every release.
     pub fn checksum(cluster: &Inventory) -> String {
-        let lab =
-            cluster.lab.as_ref().map(|lab| (&lab.set, &lab.tags, lab.local, &lab.patroni, lab.etcd_members));
+        let lab = cluster.lab.as_ref().map(|lab| {
+            // The checksums of stored maps have these values for a lab without Patroni.
+            let local = lab.local.unwrap_or(LocalConnection::Tcp);
+            (&lab.set, &lab.tags, local, lab.patroni.as_deref().unwrap_or(""), lab.etcd_members.unwrap_or(0))
+        });
         let facts = (
             &cluster.scope,
             cluster.names(),

@@ -263,8 +263,8 @@ fn lab(on: &Environment) -> LabNeeds {
     let mut needs = LabNeeds::default();
     let Some(lab) = &on.lab else { return needs };
     if on.system.is_none() {
-        needs.local = Some(lab.local);
-        needs.patroni = Some(lab.patroni.clone());
+        needs.local = lab.local;
+        needs.patroni.clone_from(&lab.patroni);
     }
     if on.setup().watchdog == Some(true) {
         needs.watchdog = Some(true);

@@ -29,10 +29,6 @@ impl PlannedRule {
     /// Returns why the rule hits no probe, if that is so.
     pub(super) fn spares_probes(&self) -> Option<&'static str> {
         const { assert!(Narrowing::KEYS.len() == 16, "decide here whether a probe can meet the new condition") };
-        #[expect(
-            clippy::unneeded_wildcard_pattern,
-            reason = "the pattern says why each field is no obstacle"
-        )]
         let Narrowing {
             process,
             longer_than,

@@ -58,8 +58,8 @@ fn long_wait(key_expires: bool) -> Vec<DraftStep> {
 fn expect_the_find(draft: &mut ScenarioDraft, facts: &FindFacts<'_>) {
     if let Some(lab) = facts.lab {
         draft.lab = LabNeeds {
-            local: Some(lab.local),
-            patroni: Some(lab.patroni.clone()),
+            local: lab.local,
+            patroni: lab.patroni.clone(),
             watchdog: facts.watchdog.then_some(true),
             ..LabNeeds::default()
         };

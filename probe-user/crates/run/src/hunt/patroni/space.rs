@@ -51,7 +51,7 @@ impl Space {
         let proxy = prepare(&Recipe::of(&[(from_proxy, Wait::Long)]).scenario(None), "proxy");
         Self {
             store: cluster.lab.as_ref().is_some_and(|lab| {
-                lab.etcd_members == 1
+                lab.etcd_members == Some(1)
                     && lab_setting::value(&lab.set, lab_setting::ETCD).is_none_or(|on| on == "dcs")
             }) || cluster.machine("dcs").is_some(),
             proxy: proxy.is_ok_and(|proxy| proxy.unmet(cluster).is_empty()),

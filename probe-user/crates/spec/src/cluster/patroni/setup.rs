@@ -198,62 +198,32 @@ fn not_negative(seconds: i64) -> u64 {
 
 /// The options that netsplit made the lab with.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
-#[serde(from = "LabTable", into = "LabTable")]
-#[schemars(with = "LabTable")]
+#[serde(deny_unknown_fields)]
 pub struct LabFacts {
+    /// The lab's name.
     pub name: String,
-    pub local: LocalConnection,
-    /// The version of Patroni. It is empty in the lab of another system, where `local` and `etcd_members` mean nothing.
-    pub patroni: String,
-    pub etcd_members: u8,
+    /// How Patroni connects to the PostgreSQL on its own node. Missing in a lab without Patroni.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub local: Option<LocalConnection>,
+    /// The version of Patroni in the lab. Missing in a lab without Patroni.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub patroni: Option<String>,
+    /// The number of etcd members. Missing in a lab without Patroni.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_members: Option<u8>,
+    /// Changes to Patroni's dynamic configuration, to `HAProxy` and to the clients, such as `synchronous_mode=true`. For another system, changes
+    /// to its `env`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub set: Vec<String>,
+    /// Patroni's tags on single nodes, such as `pg3.nofailover=true`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
 }
 
 impl LabFacts {
     /// Describes the lab of a system that Patroni does not manage.
     pub fn of_system(name: String, set: Vec<String>) -> Self {
-        LabTable { name, local: None, patroni: None, etcd_members: None, set, tags: Vec::new() }.into()
-    }
-}
-
-/// The options that netsplit made the lab with.
-#[derive(JsonSchema, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[schemars(rename = "LabFacts")]
-struct LabTable {
-    /// The lab's name.
-    name: String,
-    /// How Patroni connects to the PostgreSQL on its own node. Missing in a lab without Patroni.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    local: Option<LocalConnection>,
-    /// The version of Patroni in the lab. Missing in a lab without Patroni.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    patroni: Option<String>,
-    /// The number of etcd members. Missing in a lab without Patroni.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    etcd_members: Option<u8>,
-    /// Changes to Patroni's dynamic configuration, to `HAProxy` and to the clients, such as `synchronous_mode=true`. For another system, changes
-    /// to its `env`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    set: Vec<String>,
-    /// Patroni's tags on single nodes, such as `pg3.nofailover=true`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    tags: Vec<String>,
-}
-
-impl From<LabTable> for LabFacts {
-    fn from(LabTable { name, local, patroni, etcd_members, set, tags }: LabTable) -> Self {
-        let (local, etcd_members) = (local.unwrap_or(LocalConnection::Tcp), etcd_members.unwrap_or_default());
-        Self { name, local, patroni: patroni.unwrap_or_default(), etcd_members, set, tags }
-    }
-}
-
-impl From<LabFacts> for LabTable {
-    fn from(LabFacts { name, local, patroni, etcd_members, set, tags }: LabFacts) -> Self {
-        let patroni = Some(patroni).filter(|version| !version.is_empty());
-        let (local, etcd_members) = patroni.is_some().then_some((local, etcd_members)).unzip();
-        Self { name, local, patroni, etcd_members, set, tags }
+        Self { name, local: None, patroni: None, etcd_members: None, set, tags: Vec::new() }
     }
 }
 
@@ -320,10 +290,10 @@ impl PatroniSetup {
     /// Adds what is known of a lab.
     #[must_use]
     pub fn or_of(self, lab: Option<&LabFacts>) -> Self {
-        let Some(lab) = lab.filter(|lab| !lab.patroni.is_empty()) else { return self };
+        let Some(lab) = lab.filter(|lab| lab.patroni.is_some()) else { return self };
         Self {
-            version: self.version.or_else(|| Some(lab.patroni.clone())),
-            local: self.local.or(Some(lab.local)),
+            version: self.version.or_else(|| lab.patroni.clone()),
+            local: self.local.or(lab.local).or(Some(LocalConnection::Tcp)),
             failsafe: self.failsafe.or(Some(false)),
             synchronous: self.synchronous.or(Some(false)),
             watchdog: self.watchdog.or(Some(false)),

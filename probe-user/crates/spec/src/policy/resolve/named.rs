@@ -16,9 +16,9 @@ fn lab() -> Inventory {
         haproxy: Some(HaproxyEndpoints::at(([10, 0, 0, 30], 5000).into())),
         lab: Some(LabFacts {
             name: "x".to_owned(),
-            local: LocalConnection::Tcp,
-            patroni: "4.1.5".to_owned(),
-            etcd_members: 1,
+            local: Some(LocalConnection::Tcp),
+            patroni: Some("4.1.5".to_owned()),
+            etcd_members: Some(1),
             set: Vec::new(),
             tags: Vec::new(),
         }),

@@ -2,8 +2,6 @@
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
-use toml_edit::Value;
-
 use super::{End, Flow, Layout, MapPool, MapTrial, Shape, Survey, Tier, flows::Flows};
 use crate::{
     crew::search::{Cause, NoOutcome, TrialRun},
@@ -13,8 +11,11 @@ use netsplit_base::{
     clock::sleep,
     errors::{Failure, in_a_line},
 };
-use netsplit_scenario::LabNeeds;
-use netsplit_spec::{accept::Accept, cluster::Server};
+use netsplit_scenario::{
+    LabNeeds,
+    draft::{DraftAction, DraftStep, ScenarioDraft},
+};
+use netsplit_spec::{accept::Accept, cluster::Server, policy::Role};
 
 /// How often a map tries to give the machines of a lab their first roles again. A new lab has them by chance.
 const MOST_ALIGNMENTS: usize = 20;
@@ -22,7 +23,7 @@ const MOST_ALIGNMENTS: usize = 20;
 /// How many new labs a run tries, to find one in which its connection has the direction of the survey.
 const MOST_NEW_LABS: usize = 4;
 
-pub(super) struct Aim<'a> {
+pub(super) struct CutAim<'a> {
     pub(super) survey: &'a Survey,
     /// The directory of the map.
     pub(super) directory: &'a Path,
@@ -39,7 +40,7 @@ pub(super) struct Aimed {
     pub(super) opened_by: Vec<String>,
 }
 
-impl Aim<'_> {
+impl CutAim<'_> {
     /// `earlier` is the number of runs that have shown what the cut does.
     pub(super) fn at(
         &self,
@@ -100,10 +101,13 @@ impl Aim<'_> {
                 && !has_switched
             {
                 has_switched = true;
-                let scenario = &format!(
-                    "title = \"The lead goes back\"\nexpect = []\n[[step]]\nswitchover = {}",
-                    Value::from(&node.name)
-                );
+                let switchover =
+                    DraftAction::Switchover { to: Some(Role::Name(node.name.clone())), name: None };
+                let scenario = &ScenarioDraft {
+                    title: "The lead goes back".to_owned(),
+                    steps: vec![DraftStep::act(switchover, None)],
+                    ..ScenarioDraft::default()
+                };
                 let (directory, id) = (&self.directory.join(SWITCHOVERS), &format!("{id}-{attempt}"));
                 // The next look at the roles shows whether it worked.
                 let _ = TrialRun { scenario, accept: &Accept::default(), directory, id }.on(pool, drop);

@@ -3,7 +3,7 @@
 use super::{ActionKind, RecipeAction};
 use crate::{
     hunt::{
-        CutAction, DIRECTIONS, Disruption, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Search, Wait,
+        CutAction, DIRECTIONS, Disruption, HuntSearch, NodeRole, PeerGroup, Ports, Recipe, RecipeCut, Wait,
         system::Faults,
     },
     trial_scenario::prepare,
@@ -51,7 +51,7 @@ impl Space {
         let proxy = prepare(&Recipe::of(&[(from_proxy, Wait::Long)]).scenario(None), "proxy");
         Self {
             store: cluster.lab.as_ref().is_some_and(|lab| {
-                lab.etcd_members == 1
+                lab.etcd_members == Some(1)
                     && lab_setting::value(&lab.set, lab_setting::ETCD).is_none_or(|on| on == "dcs")
             }) || cluster.machine("dcs").is_some(),
             proxy: proxy.is_ok_and(|proxy| proxy.unmet(cluster).is_empty()),
@@ -74,7 +74,7 @@ impl Faults for Space {
     }
 }
 
-impl Search {
+impl HuntSearch {
     /// Returns the search for a cluster under Patroni. It only draws recipes `by_chance`, or learns from the trials.
     pub fn new(space: Space, seed: u64, by_chance: bool) -> Self {
         Self::among(Box::new(space), seed, by_chance)

@@ -522,7 +522,7 @@ fn a_cluster_is_killed_paused_and_switched_over(cluster: &TestLab, folder: &Path
     let (code, same) = run("same", SAME_LEADER);
     second_try::if_spoiled(&same, RunVerdict::Pass);
     assert_eq!((code, same.verdict), (Some(0), RunVerdict::Pass), "{same:#?}");
-    assert_eq!(same.metrics.zero, Some(ZeroFrom::Action));
+    assert_eq!(same.metrics.course.zero, Some(ZeroFrom::Action));
     let killed = same.steps[1].action.as_ref().unwrap();
     assert!(killed.node.is_some() && killed.outcome.as_ref().unwrap().ends_with("is dead"), "{killed:?}");
     let paused = same.steps[5].action.as_ref().unwrap().outcome.as_ref().unwrap();

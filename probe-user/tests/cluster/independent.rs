@@ -12,7 +12,7 @@ use std::{
 use netsplit_base::clock::BootInstant;
 use netsplit_check::verdict::RunResult;
 use netsplit_history::{Figure, by_group, zero};
-use netsplit_protocol::events::{ClientWrite, Event, NamedWrite, WriteOutcome};
+use netsplit_protocol::events::{ClientWrite, Event, WriteOutcome};
 use netsplit_run::recorder::{EVENTS_FILE, read_events};
 use netsplit_spec::clients::{APP, NEW_CONNECTIONS};
 
@@ -117,7 +117,7 @@ impl Reported {
         let result: RunResult = result(directory);
         let events = read_events(&directory.join(EVENTS_FILE)).unwrap();
         let zero = zero(&events).unwrap_or_else(|| panic!("no fault: {:?}", result.reason)).at;
-        let end = events.iter().rfind(|event| event.after::<ClientWrite>().is_some()).unwrap().boot_ns;
+        let end = events.iter().rfind(|event| event.write_by(APP).is_some()).unwrap().boot_ns;
         Self { result, events, zero, end }
     }
 
@@ -209,11 +209,7 @@ impl Reported {
     /// client on one side, and `of_other` are the ids on the other.
     pub(crate) fn confirm_diverged(&self, writes: &[Write], of_other: &BTreeSet<u64>) {
         let first = writes.iter().position(|write| !of_other.contains(&write.id)).expect("the sides differ");
-        let own = self.events.iter().filter_map(|event| {
-            let write =
-                event.after::<NamedWrite>().map(|it| &it.write).or_else(|| event.after::<ClientWrite>())?;
-            Some((event.boot_ns, write))
-        });
+        let own = self.events.iter().filter_map(|event| Some((event.boot_ns, event.after::<ClientWrite>()?)));
         let is_later = |(ended, write): &(BootInstant, &ClientWrite)| {
             *ended > writes[first].acknowledged + Duration::from_millis(write.took_ms + 1)
         };
@@ -268,8 +264,8 @@ impl Reported {
     pub(crate) fn acknowledged_by(&self, node: &str, client: &str) -> u64 {
         let there =
             self.events.iter().filter(|it| it.boot_ns > self.zero && it.node.as_deref() == Some(node));
-        let writes = there.filter_map(Event::after::<NamedWrite>).filter(|it| it.client == client);
-        writes.filter(|it| it.write.outcome == WriteOutcome::Acknowledged).count() as u64
+        let writes = there.filter_map(|event| event.write_by(client));
+        writes.filter(|it| it.outcome == WriteOutcome::Acknowledged).count() as u64
     }
 
     pub(crate) fn lost_by(&self, client: &str) -> u64 {
@@ -282,9 +278,5 @@ fn writes_of<'e>(
     client: &'e str,
     events: &'e [Event],
 ) -> impl Iterator<Item = (BootInstant, &'e ClientWrite)> + Clone {
-    events.iter().filter_map(move |event| {
-        let named = event.after::<NamedWrite>().map(|it| (it.client.as_str(), &it.write));
-        let (name, write) = named.or_else(|| Some((APP, event.after()?)))?;
-        (name == client).then_some((event.boot_ns, write))
-    })
+    events.iter().filter_map(move |event| Some((event.boot_ns, event.write_by(client)?)))
 }

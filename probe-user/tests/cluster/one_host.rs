@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use netsplit_check::verdict::RunVerdict;
-use netsplit_protocol::events::{ClientWrite, Event};
+use netsplit_protocol::events::Event;
 use netsplit_spec::proof::EdgeVerdict;
 
 use crate::{
@@ -47,10 +47,8 @@ fn a_cut_of_one_member_leaves_the_others_to_take_over() {
     assert_eq!(run.verdict, RunVerdict::Pass, "{:?}", run.reason);
     let events = std::fs::read_to_string(cluster.path("run/events.jsonl")).unwrap();
     let events = events.lines().filter_map(|line| serde_json::from_str::<Event>(line).ok());
-    let writers: BTreeSet<_> = events
-        .filter(|event| event.after::<ClientWrite>().is_some())
-        .filter_map(|event| event.node)
-        .collect();
+    let writers: BTreeSet<_> =
+        events.filter(|event| event.write_by("app").is_some()).filter_map(|event| event.node).collect();
     assert!(writers.len() == 2 && writers.contains(&run.cuts[0].node), "{writers:?}");
     let verdicts: Vec<_> = run.cuts.iter().flat_map(|cut| &cut.edges).map(|edge| edge.verdict).collect();
     assert_eq!(verdicts, [EdgeVerdict::Confirmed]);

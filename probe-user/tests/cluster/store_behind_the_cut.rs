@@ -61,7 +61,7 @@ fn run(lab: &TestLab, change: impl FnOnce(&mut Inventory, &Node)) -> bool {
     second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!(result.verdict, RunVerdict::Pass, "{:?} {:?}", result.reason, result.expectations);
     let all = |what| result.transitions.iter().filter(move |it| it.what == what).map(|it| it.at_s);
-    let new_leader = result.metrics.new_leader_s.unwrap();
+    let new_leader = result.metrics.course.new_leader_s.unwrap();
     // The new primary is watched from inside, where no cut matters.
     let promoted = all(TransitionKind::PostgresWritable).next().unwrap();
     assert!((new_leader - promoted).abs() < 3.0, "{new_leader} s, but promoted after {promoted} s");

@@ -11,7 +11,8 @@ use std::{
 use crate::{WRITE_PAUSE, operations::began, patroni::decision, zero};
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::{
-    AppProbe, AppSockets, ClientWrite, Environment, Event, EventKind, InGroup, Observation, SocketState, WriteOutcome,
+    AppProbe, AppSockets, ClientWrite, Environment, Event, EventKind, InGroup, Observation, SocketState,
+    WriteOutcome,
 };
 use netsplit_spec::{clients::Session, system::Word};
 
@@ -192,7 +193,6 @@ impl<'e> Chooser<'e> {
 fn is_a_mark(event: &Event) -> bool {
     matches!(event.kind(), EventKind::Checkpoint | EventKind::Step | EventKind::Reverted)
 }
-
 
 fn series(event: &Event) -> Option<Series<'_>> {
     let (seen, node) = (event.own(), event.node.as_deref());

@@ -5,8 +5,7 @@ use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
 use crate::{first_fault, marks::checkpoint};
 use netsplit_base::clock::{BootInstant, in_seconds};
 use netsplit_protocol::events::{
-    Checkpoint, Environment, Event, KnownFencings, SilentHost, StepEffect, StepEffects, StepMark,
-    TO_SWITCH_OFF,
+    Checkpoint, Environment, Event, KnownFencings, SilentHost, StepEffect, StepMark, TO_SWITCH_OFF,
 };
 
 /// A host gives a sign of life at least this often.
@@ -263,7 +262,7 @@ mod tests {
     }
 
     fn with_a_program() -> Story {
-        let effects = StepEffects { steps: vec![StepEffect::Program] };
+        let effects = netsplit_protocol::events::StepEffects { steps: vec![StepEffect::Program] };
         begun().tell(1.0, "", Source::Scenario, effects).acted(2.0, 2.2, "pg3")
     }
 

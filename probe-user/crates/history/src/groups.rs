@@ -3,7 +3,7 @@
 use std::{borrow::Cow, collections::BTreeMap};
 
 use crate::{Transition, TransitionKind, View, named_by_group, transitions};
-use netsplit_protocol::events::{Environment, Event, InGroup, NodeRole};
+use netsplit_protocol::events::{Environment, Event, NodeRole};
 use netsplit_spec::system::Word;
 
 /// The record of one group.
@@ -87,4 +87,3 @@ impl Transition {
         (is_own || is_first).then(|| Self { group: name.filter(|_| is_own), ..self })
     }
 }
-

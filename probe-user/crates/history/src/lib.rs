@@ -53,8 +53,8 @@ pub use clients::ClientsMet;
 pub use coverage::{Coverage, RESOLUTION, Unseen, app, sources_of_lead, watched_by};
 pub use digest::Digest;
 pub use figures::{
-    Accepted, AllClients, ClientResult, Course, TwoHolders, TwoPods, TwoWritable, CutOff, Figure, Figures, Speed, Speeds, Uncounted, at_most, longest_wait,
-    stale_reads,
+    Accepted, AllClients, ClientResult, Course, CutOff, Figure, Figures, Speed, Speeds, TwoHolders, TwoPods,
+    TwoWritable, Uncounted, at_most, longest_wait, stale_reads,
 };
 pub use group_names::named_by_group;
 pub use groups::{Group, by_group, in_any_group, leaders_of_groups, role_in_groups, transitions_of_all};

@@ -2,8 +2,7 @@
 
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::{
-    Checkpoint, EndedBy, Event, EventKind, FaultEnded, OfKind, Recording, Reverted, StepEffect, StepEffects,
-    StepMark,
+    Checkpoint, EndedBy, Event, FaultEnded, OfKind, Recording, Reverted, StepEffect, StepEffects, StepMark,
 };
 
 /// Returns when the last cut was reverted, or the last action done or undone.
@@ -48,8 +47,6 @@ pub(crate) fn step_effects<'e>(ordered: &[&'e Event]) -> &'e [StepEffect] {
 fn before_the_steps<'e, T: OfKind>(ordered: &[&'e Event]) -> Option<&'e T> {
     ordered.iter().take_while(|event| event.after::<StepMark>().is_none()).find_map(|event| event.after())
 }
-
-
 
 /// Returns when the run has checked something.
 pub fn checkpoint(ordered: &[&Event], which: Checkpoint) -> Option<BootInstant> {

@@ -7,7 +7,9 @@ use crate::{
     health::{STANDSTILL, Work},
 };
 use netsplit_base::clock::BootInstant;
-use netsplit_protocol::events::{Checkpoint, Environment, Event, EventKind, MemberWait, NodeRole, RunMethod, StepMark};
+use netsplit_protocol::events::{
+    Checkpoint, Environment, Event, EventKind, MemberWait, NodeRole, RunMethod, StepMark,
+};
 
 /// Returns when the first node that was cut or acted on no longer took part, from the zero on.
 pub(crate) fn member_lost(ordered: &[&Event], zero: Zero) -> Option<BootInstant> {

@@ -38,12 +38,14 @@ pub struct Read {
 }
 
 impl Write {
-
     /// Reads the write that ended with an event, with the name of its client.
     pub(crate) fn read(event: &Event) -> Option<(&str, Self)> {
         let &ClientWrite { ref client, session, id, outcome, took_ms, .. } = event.after()?;
         let (node, line) = (event.node.clone(), event.line);
-        Some((client, Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line }))
+        Some((
+            client,
+            Self { id, session, begin: began(event, took_ms), end: event.boot_ns, outcome, node, line },
+        ))
     }
 
     /// Reads the write of one client that ended with an event.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Coverage, History, Course, Outage, history::read_client, in_order, transitions, zero};
+use crate::{Course, Coverage, History, Outage, history::read_client, in_order, transitions, zero};
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::Event;
 use netsplit_spec::clients::APP;

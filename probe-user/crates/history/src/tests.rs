@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use serde_json::json;
 
-use super::{Follower, Course, TransitionKind, View, ZeroFrom, in_order, course, transitions, zero};
+use super::{Course, Follower, TransitionKind, View, ZeroFrom, course, in_order, transitions, zero};
 use netsplit_protocol::events::{
     ClusterView, Event, EventKind, HitSummary, InsideState, MemberList, Reverted, ServerState, Source,
     Standbys, Streaming,

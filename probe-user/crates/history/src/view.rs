@@ -7,6 +7,7 @@ use std::{
 
 use crate::{Claims, KubernetesView};
 use netsplit_base::clock::BootInstant;
+use netsplit_protocol::events::RunMethod;
 use netsplit_protocol::events::{
     ClusterView, CommandResult, Environment, EtcdState, Event, EventKind, Inside, InsideState, MemberKey,
     NodeRole, Observation, PodState, PortState, RestState, ServerState, Standbys, TimelineHistory,
@@ -18,7 +19,6 @@ use netsplit_spec::{
     policy::Roles,
     system::SystemKind,
 };
-use netsplit_protocol::events::RunMethod;
 
 /// The last known state of everything. A map has no entry for what was not seen yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -71,7 +71,8 @@ pub struct View {
     pub standby_cluster: bool,
     /// The hosts from which a standby cluster streams. Empty if it replays only an archive.
     pub sources: Vec<IpAddr>,
-    pub(crate) method: RunMethod,
+    /// How the run waited and measured.
+    pub method: RunMethod,
     /// What Kubernetes says, if the nodes are pods.
     pub kubernetes: KubernetesView,
 }

@@ -165,4 +165,3 @@ pub fn in_order(events: &[Event]) -> Vec<&Event> {
 pub fn before<'event>(ordered: &[&'event Event], at: BootInstant) -> impl Iterator<Item = &'event Event> {
     ordered.iter().copied().take_while(move |event| event.boot_ns < at)
 }
-

@@ -10,9 +10,9 @@ use crate::{
 };
 use netsplit_check::verdict::{RuleResult, RunResult, RunVerdict};
 use netsplit_history::{ClientResult, Course};
+use netsplit_history::{FigureKind, Figures};
 use netsplit_scenario::{ExpectationVerdict, Judgement};
 use netsplit_spec::proof::{Edge, EdgeVerdict};
-use netsplit_history::{FigureKind, Figures};
 
 /// Returns the numbers of one run.
 pub fn exposition(result: &RunResult) -> Exposition {
@@ -140,7 +140,9 @@ const SECONDS: [RunNumber; 14] = [
     ("run_detection", "From the start of the fault to the first reaction of the cluster.", |of| {
         of.course.detection_s
     }),
-    ("run_leader_lost", "From the start of the fault until the leader no longer led.", |of| of.course.leader_lost_s),
+    ("run_leader_lost", "From the start of the fault until the leader no longer led.", |of| {
+        of.course.leader_lost_s
+    }),
     ("run_new_leader", "From the start of the fault until another node led.", |of| of.course.new_leader_s),
     ("run_writes_stopped", "From the start of the fault until no write was acknowledged any more.", |of| {
         of.course.writes_stopped_s
@@ -192,7 +194,8 @@ fn clients(out: &mut Exposition, runs: &Runs<'_>) {
     });
     out.gauge("run_clients_met", Some(Unit::Seconds), "How long new connections and requests met that.", met);
     let ended = runs.iter();
-    let ended = ended.filter_map(|(labels, run)| Some((labels.clone(), run.figures.course.clients.sessions_ended?)));
+    let ended =
+        ended.filter_map(|(labels, run)| Some((labels.clone(), run.figures.course.clients.sessions_ended?)));
     out.counter(
         "run_sessions_ended",
         None,

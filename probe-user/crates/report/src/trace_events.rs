@@ -223,7 +223,7 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
-    use netsplit_protocol::events::{ClientWrite, WriteOutcome};
+    use netsplit_protocol::events::WriteOutcome;
     use netsplit_scenario::Scenario;
     use netsplit_stories::Story;
 
@@ -338,7 +338,7 @@ mod tests {
         };
         assert_eq!(counts("packets").last(), Some(&321));
         let story = Story::failover();
-        let writes = story.events.iter().filter_map(|event| event.after::<ClientWrite>());
+        let writes = story.events.iter().filter_map(|event| event.write_by("app"));
         let acknowledged = writes.filter(|write| write.outcome == WriteOutcome::Acknowledged).count();
         assert_eq!(counts("acknowledged").iter().sum::<u64>(), acknowledged as u64);
     }

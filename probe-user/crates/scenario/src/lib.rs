@@ -29,8 +29,8 @@ pub use act::{ActionStep, ClusterAction, StepContext};
 pub use briefing::{BriefAction, BriefStep, Briefing};
 pub(crate) use expectation::uninterrupted;
 pub use expectation::{
-    Amount, Benign, Check, Evaluation, Evidence, Expectation, ExpectationVerdict, Judgement, Stretch,
-    StretchEnd, TimeOrigin, Timing, Window,
+    Amount, Benign, Check, Evaluation, Evidence, Expectation, ExpectationVerdict, ExpectedFencing, Judgement,
+    Stretch, StretchEnd, TimeOrigin, Timing, Window,
 };
 pub use expression::{Expression, NotYetKnown, Scope};
 pub use lexer::ExpressionError;

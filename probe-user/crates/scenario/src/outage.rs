@@ -86,7 +86,8 @@ impl<'s> Schedule<'s> {
     fn outage_limit(&self, expectation: &Expectation) -> Option<Duration> {
         match &expectation.check {
             Check::WritesContinue { unless_address_moves: None } => Some(WRITE_PAUSE),
-            Check::WritesContinue { unless_address_moves: Some(span) } | Check::WritesStop { at_most: Some(span), .. } => self.deadline(&TimeOrigin::Hit, span),
+            Check::WritesContinue { unless_address_moves: Some(span) }
+            | Check::WritesStop { at_most: Some(span), .. } => self.deadline(&TimeOrigin::Hit, span),
             Check::WritesBack(window) => {
                 let last_fault = self.steps.iter().rposition(|step| step.disturbs()).unwrap_or_default();
                 // A later fault may stop writes again.

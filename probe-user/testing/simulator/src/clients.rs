@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use netsplit_protocol::events::{
-    ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NodeRole, Source, Watched,
-    Writable, WriteOutcome,
+    ClientRead, ClientReady, ClientWrite, Gap, GapCause, LastWrite, NodeRole, Source, Watched, Writable,
+    WriteOutcome,
 };
 use netsplit_spec::{
     clients::{APP, BESIDE, ClientPlan, Does, Session},
@@ -232,7 +232,8 @@ impl Client {
             self.report_slowness(out);
             self.slow_since = Some(out.now);
         }
-        let write = ClientWrite::new(&self.plan.name, self.plan.sessions[session], id, outcome, out.now - begin);
+        let write =
+            ClientWrite::new(&self.plan.name, self.plan.sessions[session], id, outcome, out.now - begin);
         out.tell(self.host(), result.ok(), Source::Client, ClientWrite { error, ..write });
     }
 

@@ -4,10 +4,7 @@ use std::collections::BTreeSet;
 
 use netsplit_protocol::{
     cut::CutStatus,
-    events::{
-        EndedBy, EventSink, FaultEnded, LastingFault, Reverted, Rows, RowsKept, Source,
-        TableRemoved,
-    },
+    events::{EndedBy, EventSink, FaultEnded, LastingFault, Reverted, Rows, RowsKept, Source, TableRemoved},
 };
 use netsplit_spec::{
     clients::{ClientPlan, Counts},

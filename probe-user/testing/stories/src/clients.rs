@@ -49,10 +49,12 @@ impl Story {
 
     /// Adds a read that sees the rows of `app` up to this one, and those that others had written by then.
     pub fn read(self, at: f64, node: &str, last: u64) -> Self {
-        let until =
-            self.events.iter().find(|it| it.write_by(APP).is_some_and(|write| write.id == last));
+        let until = self.events.iter().find(|it| it.write_by(APP).is_some_and(|write| write.id == last));
         let then = self.events.iter().filter(|it| until.is_some_and(|until| it.boot_ns <= until.boot_ns));
-        let others = then.filter_map(|it| it.after::<ClientWrite>()).filter(|it| it.client != APP).map(|it| (&*it.client, [it.id; 2]));
+        let others = then
+            .filter_map(|it| it.after::<ClientWrite>())
+            .filter(|it| it.client != APP)
+            .map(|it| (&*it.client, [it.id; 2]));
         let rows = Some(others.chain([(APP, [1, last])]).collect());
         self.tell(
             at,

@@ -21,12 +21,12 @@ use netsplit_protocol::events::{
     Observation, OfKind, PortState, RestState, Reverted, RowsFound, ServerProcess, ServerState, Source,
     Standbys, StepMark, Streaming, Watched, migrate,
 };
+use netsplit_spec::clients::{APP, Session};
 use netsplit_spec::{
     cluster::{PatroniSetup, Target, Timings},
     policy::{Action, PlannedRule},
     proof::{EdgeProbe, PlannedEdge, PlannedProbe, ProbeKind, ProbeMet, RuleId},
 };
-use netsplit_spec::clients::{APP, Session};
 
 /// The id of every cut.
 const CUT: &str = "c0ffee";

@@ -12,7 +12,7 @@ use std::{
 
 use netsplit_base::clock::BootInstant;
 use netsplit_check::verdict::{RunResult, RunVerdict};
-use netsplit_protocol::events::{ClientWrite, Gap, GapCause, Reverted};
+use netsplit_protocol::events::{Gap, GapCause, Reverted};
 use netsplit_run::{
     compare::Comparison,
     hunt::HuntResult,
@@ -229,7 +229,7 @@ fn a_run_goes_on_after_a_failure_of_the_laptop_s_network(cluster: &Cluster) {
     let is_told = |words: &str| result.troubles.iter().any(|trouble| trouble.contains(words));
     assert!(is_told("events from dba@ha came up to") && !is_told("lost"), "{:?}", result.troubles);
     let events = read_events(&cluster.hosts.on_laptop("cut").join(EVENTS_FILE)).unwrap();
-    let writes = events.iter().filter_map(|event| Some((event.after::<ClientWrite>()?.id, event.boot_ns)));
+    let writes = events.iter().filter_map(|event| Some((event.write_by("app")?.id, event.boot_ns)));
     let (rows, times): (Vec<_>, Vec<_>) = writes.unzip();
     assert!(rows.iter().copied().eq((1..).take(rows.len())), "each write is recorded once: {rows:?}");
     assert!(times.iter().any(|time| (begin..end).contains(time)), "{begin:?} to {end:?}: {times:?}");
@@ -338,7 +338,7 @@ fn a_run_goes_on_over_new_connections(cluster: &Cluster) {
     second_try::if_spoiled(&result, RunVerdict::Pass);
     assert_eq!((output.code, result.verdict), (Some(0), RunVerdict::Pass), "{output:?}");
     let events = read_events(&cluster.hosts.on_laptop("silent").join(EVENTS_FILE)).unwrap();
-    let rows: Vec<_> = events.iter().filter_map(|event| Some(event.after::<ClientWrite>()?.id)).collect();
+    let rows: Vec<_> = events.iter().filter_map(|event| Some(event.write_by("app")?.id)).collect();
     assert!(rows.iter().copied().eq((1..).take(rows.len())), "each write is recorded once: {rows:?}");
     let ends: Vec<_> = events.iter().filter_map(|event| Some(&*event.after::<Reverted>()?.why)).collect();
     assert_eq!(ends, [Reverted::REVERT]);

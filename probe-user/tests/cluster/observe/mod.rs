@@ -14,8 +14,8 @@ use netsplit_lab::Machine;
 use netsplit_protocol::{
     agent::Watching,
     events::{
-        ClientWrite, ClusterView, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey, MemberKey,
-        PortState, RestState, RowsFound, ServerState, Source, Trouble, WriteOutcome,
+        ClusterView, EtcdState, Event, EventKind, Inside, InsideState, LeaderKey, MemberKey, PortState,
+        RestState, RowsFound, ServerState, Source, Trouble, WriteOutcome,
     },
 };
 use netsplit_run::recorder::{EVENTS_FILE, Recorder, read_events};
@@ -44,7 +44,7 @@ fn holder(event: &Event) -> String {
 }
 
 fn is_acknowledged(event: &Event) -> bool {
-    event.after::<ClientWrite>().is_some_and(|write| write.outcome == WriteOutcome::Acknowledged)
+    event.write_by("app").is_some_and(|write| write.outcome == WriteOutcome::Acknowledged)
 }
 
 fn rest_runs(event: &Event) -> bool {
@@ -192,7 +192,7 @@ fn a_replica_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &st
 fn the_primary_dies_and_comes_back(seen: &RecordedEvents, lab: &TestLab, node: &str) {
     let killed = kill_postmaster(lab, node);
     let failed = seen.wait("a write that fails", killed, |event| {
-        event.after::<ClientWrite>().is_some_and(|write| write.outcome != WriteOutcome::Acknowledged)
+        event.write_by("app").is_some_and(|write| write.outcome != WriteOutcome::Acknowledged)
     });
     seen.wait("silence inside", killed, |event| {
         of(event, node, EventKind::Inside) && event.after() == Some(&InsideState::Silent)
@@ -227,7 +227,7 @@ fn etcd_goes_and_comes_back(seen: &RecordedEvents, lab: &TestLab, replica: &str)
 }
 
 fn every_acknowledged_row_is_there(events: &[Event]) {
-    let writes = events.iter().filter_map(|event| event.after::<ClientWrite>());
+    let writes = events.iter().filter_map(|event| event.write_by("app"));
     let outcomes: Vec<WriteOutcome> = writes.map(|write| write.outcome).collect();
     let acknowledged = outcomes.iter().filter(|outcome| **outcome == WriteOutcome::Acknowledged).count();
     let rows = events.iter().rev().find_map(|event| event.after::<RowsFound>()).expect("rows were read back");

@@ -182,7 +182,7 @@ mod tests {
         let (outbox, most) = (Outbox::default(), MOST_LINES as u64);
         let write = |id| {
             let outcome = WriteOutcome::Acknowledged;
-            let write = ClientWrite { id, outcome, took_ms: 1, pooled: false, error: None };
+            let write = ClientWrite::new("app", netsplit_spec::clients::Session::Kept, id, outcome, 1);
             outbox.push_event(Event::now(None, Source::Client, None, write));
         };
         (1..=most + 2).for_each(write);

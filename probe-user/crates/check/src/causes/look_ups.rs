@@ -6,7 +6,7 @@ use crate::causes::Run;
 use netsplit_base::clock::BootInstant;
 use netsplit_history::{ClientHistory, Write};
 use netsplit_protocol::{
-    events::{Applied, ClientWrite, Event, NameLookUp, Reverted, WriteOutcome},
+    events::{Applied, Event, NameLookUp, Reverted, WriteOutcome},
     traffic::{PeerHits, RuleTraffic},
 };
 use netsplit_spec::document::in_a_row;

@@ -282,7 +282,8 @@ impl<'r> Run<'r> {
 
     /// Returns the machines that have a member of etcd.
     pub(crate) fn store_machines(&self) -> Vec<&'r str> {
-        let members = self.history.layout.hosts.iter().filter(|host| host.runs == HostRuns::Etcd || host.with_etcd);
+        let members =
+            self.history.layout.hosts.iter().filter(|host| host.runs == HostRuns::Etcd || host.with_etcd);
         members.map(|host| host.name.as_str()).collect()
     }
 

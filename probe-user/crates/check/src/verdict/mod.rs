@@ -31,11 +31,11 @@ mod steps;
 mod troubles;
 pub mod warnings;
 
-pub use metrics::Metrics;
 pub use assessment::{Assessment, Criterion};
 pub use deviation::deviations;
 pub use deviation::measured;
 pub use grounds::{GapRecord, Ground, Grounds};
+pub use metrics::Metrics;
 pub use recording::{OtherCutRecord, OutageRecord, RecordingResult};
 pub use result::INTERRUPTED;
 pub use result::{

@@ -7,6 +7,7 @@ use super::{
     warnings,
 };
 use netsplit_history::{Zero, in_order, recording, setup, zero};
+use netsplit_protocol::events::RunMethod;
 use netsplit_protocol::{
     events::{Checkpoint, Environment, Event, LeftBehind, MadeFrom, Recording, StepMark},
     traffic::RuleTraffic,
@@ -16,7 +17,6 @@ use netsplit_spec::{
     accept::Accept,
     cluster::{PatroniSetup, Timings},
 };
-use netsplit_protocol::events::RunMethod;
 
 /// The facts that all groups of a run share.
 pub(super) struct RecordedRun<'r> {

@@ -220,7 +220,8 @@ impl Coverage {
             self.close(of, Ends::WithState, at);
             return;
         };
-        let is_lost = self.reader.lost.as_ref().is_some_and(|(since, _)| *since == at) || self.reader.late_losses.contains(&at);
+        let is_lost = self.reader.lost.as_ref().is_some_and(|(since, _)| *since == at)
+            || self.reader.late_losses.contains(&at);
         let cause = if is_lost { GapCause::Connection } else { GapCause::NoAnswer };
         if self.reader.open.get(&(of.clone(), Ends::WithState)).is_some_and(|it| self.gaps[*it].why != why) {
             self.close(of.clone(), Ends::WithState, at);

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::{
     Accepted, Figure, Figures,
     basis::Basis,
-    counts,
     bound::OutageBound,
+    counts,
     rto::{Rto, outage},
 };
 use crate::{ApplicationHistory, Defect, History, OutageEnd, RecoveryDoubt, Zero};

@@ -6,11 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClientsMet, History, PrimaryMark, RoleHistory, Stops, Transition, TransitionKind,
-    TwoPrimaries, View, Zero, ZeroFrom,
+    ClientsMet, History, PrimaryMark, RoleHistory, Stops, Transition, TransitionKind, TwoPrimaries, View,
+    Zero, ZeroFrom, before,
     clients::clients_met,
     members::{member_back, member_lost, touched},
-    before,
     zero::milliseconds,
 };
 use netsplit_protocol::events::{Event, InsideState, WriteOutcome};
@@ -160,8 +159,6 @@ impl Course {
         course
     }
 
-
-
     /// Adds the counts and the split brain of another group. The other times stay those of this one.
     pub fn add_group(&mut self, other: Self) {
         for (own, more) in [
@@ -231,4 +228,3 @@ fn timeline<'event>(events: impl Iterator<Item = &'event Event>) -> Option<u32> 
     });
     primaries.map(|inside| inside.timeline).max()
 }
-

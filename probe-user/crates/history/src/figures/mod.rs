@@ -180,7 +180,14 @@ impl Figures {
             (outage(run, accept.outage_s()), split_brain(run))
         } else {
             let unknown = Figure::unmeasured(Basis::NothingRecorded);
-            (Rto { figure: unknown.clone().judge(accept.outage_s()), end: None, bound: OutageBound::default() }, unknown)
+            (
+                Rto {
+                    figure: unknown.clone().judge(accept.outage_s()),
+                    end: None,
+                    bound: OutageBound::default(),
+                },
+                unknown,
+            )
         };
         let rpo = Rpo::of(run, clients, accept);
         let [outages, total_outage] = counts::outages(run, &rto.figure, accept);

@@ -186,7 +186,6 @@ impl View {
         })
     }
 
-
     /// Returns whether any node lists the standby as streaming from it. PostgreSQL shows the state only to some logins.
     fn is_listed_as_streaming(&self, standby: &str) -> bool {
         let mut entries = self.replication.values().flatten().filter_map(|standbys| standbys.get(standby));

@@ -19,8 +19,8 @@ use crate::{
 };
 use netsplit_base::{clock::BootInstant, consequence::Consequence};
 use netsplit_protocol::events::{Checkpoint, Event, EventKind, GapCause, Watched, WriteOutcome};
-use netsplit_spec::clients::{ClientPlan, Counts, Does, Session};
 use netsplit_protocol::events::{ClientWrite, RunMethod};
+use netsplit_spec::clients::{ClientPlan, Counts, Does, Session};
 
 pub(crate) use netsplit_protocol::paths::STANDSTILL;
 

@@ -137,7 +137,6 @@ impl History {
         self.kept.get(client.store.as_ref()?)
     }
 
-
     /// Returns whether a time without an acknowledgement is an outage of this client. It is none for a client beside a node if only the
     /// leader takes writes, and the lead has moved.
     pub fn has_outages(&self, client: &ClientHistory, zero: BootInstant) -> bool {

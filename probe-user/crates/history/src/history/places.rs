@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::{ClientHistory, History, old_paths};
+use super::{ClientHistory, History};
 use crate::{View, Write};
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::{
-    CutLink, CutLinks, Environment, Event, Hosts, NeededPath, PairedSite, Reverted, StepEffect, StepEffects,
-    StepMark, WriteOutcome,
+    CutLink, CutLinks, Environment, Event, Hosts, NeededPath, PairedSite, Reverted, StepEffect, StepMark,
+    WriteOutcome,
 };
 use netsplit_spec::{
     clients::{ANY_SITE, APP, ClientPlan, Counts, Does},

@@ -11,9 +11,7 @@ use crate::{
     milliseconds,
 };
 use netsplit_base::clock::BootInstant;
-use netsplit_protocol::events::{
-    Checkpoint, Event, InsideState, LogEntry, PairedSite, StepEffect, StepEffects, StepMark,
-};
+use netsplit_protocol::events::{Checkpoint, Event, InsideState, LogEntry, PairedSite, StepEffect, StepMark};
 use netsplit_spec::system::Word;
 
 /// The sites of a primary cluster and its standby cluster.

@@ -12,7 +12,9 @@ use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 use crate::observe::{Reporter, StopSignal, Subject, gaps::OwnTrouble};
 use netsplit_base::clock::BootInstant;
-use netsplit_protocol::events::{ClientRead, ClientTrouble, ClientWrite, Rows, Source, Trouble, WriteOutcome};
+use netsplit_protocol::events::{
+    ClientRead, ClientTrouble, ClientWrite, Rows, Source, Trouble, WriteOutcome,
+};
 use netsplit_spec::{
     clients::{APP, Session},
     document::Patience,

@@ -81,7 +81,6 @@ impl Event {
             _ => None,
         }
     }
-
 }
 
 /// A handle that any thread can send events through.

@@ -56,8 +56,10 @@ mod tests {
         assert_eq!(masked(&secrets, NodeRole::Down(said())), NodeRole::Down(shown()));
         assert_eq!(masked(&secrets, PortState::Answers(said())), PortState::Answers(shown()));
         assert_eq!(masked(&secrets, InsideState::Refuses(said())), InsideState::Refuses(shown()));
-        let write =
-            |error| ClientWrite { error, ..ClientWrite::new("app", Session::Kept, 1, WriteOutcome::Failed, 1) };
+        let write = |error| ClientWrite {
+            error,
+            ..ClientWrite::new("app", Session::Kept, 1, WriteOutcome::Failed, 1)
+        };
         assert_eq!(masked(&secrets, write(Some(said()))), write(Some(shown())));
         let entry = |text: &str| LogEntry::foreign(text);
         assert_eq!(masked(&knowing("hunter2"), entry("conninfo hunter2")), entry("conninfo ***"));

@@ -44,8 +44,8 @@ pub use application::{
 };
 pub use by_hand::{OtherCut, OtherCutEnded, Recording};
 pub use client::{
-    ClientRead, ClientReady, ClientWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice,
-    RowsUnread, TableRemoved, WriteOutcome,
+    ClientRead, ClientReady, ClientWrite, NodeRows, Rows, RowsFound, RowsKept, RowsTwice, RowsUnread,
+    TableRemoved, WriteOutcome,
 };
 pub use cut::{Applied, DoubtedCut, HitSummary, Reverted, Unenforced, closed_in_words, within_in_words};
 pub use environment::{ClockOffset, Environment, HostSeen, LostAgent};
@@ -59,9 +59,9 @@ pub use haproxy::ProxyView;
 pub use haproxy::ServerState;
 pub use kind::{Change, LaneState, Payload, Trouble};
 pub use kubernetes::{KubernetesUnseen, PodState, ServiceState};
-use netsplit_spec::proof::EdgeProbe;
 pub use method::{MemberWait, RunMethod};
 pub use migration::migrate;
+use netsplit_spec::proof::EdgeProbe;
 pub use patroni::PatroniRound;
 pub use patroni::SynchronousStandbys;
 pub use patroni::{ClusterMember, ClusterView, LogEntry, LogUnread, MemberList, RestState};

@@ -135,7 +135,8 @@ fn the_json() {
     let result = judged(&Story::failover());
     let json = json(&result).expect("plain data");
     insta::assert_snapshot!(json);
-    assert_eq!(serde_json::from_str::<RunResult>(&json).expect("reads back"), result);
+    let read: RunResult = serde_json::from_str(&json).expect("reads back");
+    assert_eq!(serde_json::to_value(read).unwrap(), serde_json::to_value(&result).unwrap());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Whether the numbers of a run are results, and the harm that counts even if they are not.
 
 use netsplit_check::verdict::{RunResult, RunVerdict, figures::all_rows};
-use netsplit_history::{Accepted, FigureKind, Figures, Harm, Course, ZeroFrom};
+use netsplit_history::{Accepted, Course, FigureKind, Figures, Harm, ZeroFrom};
 use netsplit_run::suite::{RunRecord, SuiteVerdict};
 use netsplit_spec::document::in_a_row;
 

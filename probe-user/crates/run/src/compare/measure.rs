@@ -26,7 +26,8 @@ impl Measure {
         let figures = &result.figures;
         let main = [figures.outage_of_the_cluster(), &figures.lost_writes, &figures.split_brain];
         let figure = FIGURES.iter().position(|it| it.name == self.name).map(|place| main[place]);
-        let is_unseen = reading == Reading::NEVER && !application::MEASURES.iter().any(|it| it.name == self.name);
+        let is_unseen =
+            reading == Reading::NEVER && !application::MEASURES.iter().any(|it| it.name == self.name);
         let is_open = is_unseen || figure.is_some_and(Figure::is_open);
         let has_gaps = !result.grounds.gaps.is_empty() && result.grounds.coverage.holds != Accepted::Yes;
         if is_open && has_gaps { Reading::Nothing } else { reading }
@@ -128,7 +129,9 @@ pub(super) const COURSE: &[Measure] = &[
         None => Reading::Nothing,
     }),
     measure("writes_failed", "write attempts failed", Count, |of| known_count(of.course.writes_failed)),
-    measure("writes_unknown", "writes with an unknown result", Count, |of| known_count(of.course.writes_unknown)),
+    measure("writes_unknown", "writes with an unknown result", Count, |of| {
+        known_count(of.course.writes_unknown)
+    }),
 ];
 
 /// How fast the client `app` wrote under the fault.
@@ -150,10 +153,15 @@ pub(super) const OF_PLACES: &[Measure] =
 
 /// The measures of the standbys.
 pub(super) const OF_STANDBYS: &[Measure] = &[
-    measure("unreplicated", "writes reached no standby", Seconds, |of| known(of.value(FigureKind::Unreplicated))),
+    measure("unreplicated", "writes reached no standby", Seconds, |of| {
+        known(of.value(FigureKind::Unreplicated))
+    }),
     measure("read_outage", "clients could not read", Seconds, |of| {
         // As with writes, a short pause is no outage.
-        known(of.value(FigureKind::ReadOutage).map(|seconds| if seconds < WRITE_PAUSE.as_secs_f64() { 0.0 } else { seconds }))
+        known(
+            of.value(FigureKind::ReadOutage)
+                .map(|seconds| if seconds < WRITE_PAUSE.as_secs_f64() { 0.0 } else { seconds }),
+        )
     }),
 ];
 
@@ -169,9 +177,7 @@ pub(super) const OF_ALL_CLIENTS: &[Measure] = &[
     measure("outage_anywhere", "longest wait of any client", Seconds, |of| {
         known(of.all_clients.and_then(|all| all.outage_s))
     }),
-    measure("stalest_read", "stalest read", Seconds, |of| {
-        known(of.value(FigureKind::StaleReads))
-    }),
+    measure("stalest_read", "stalest read", Seconds, |of| known(of.value(FigureKind::StaleReads))),
 ];
 
 /// Returns the measures of these groups in one list. `N` is their number.
@@ -218,8 +224,7 @@ mod tests {
         assert_eq!(read("new_leader", &failover), Reading::Number(22.0));
         assert_eq!(read("writes_stopped", &failover), Reading::Number(25.0));
         assert_eq!(read("session_hung", &failover), Reading::Nothing, "no session was kept open");
-        let quiet =
-            figures(&Story::healthy().writing(-5.0, 20.0).applied(0.0, "pg1").reverted(9.0, "pg1"));
+        let quiet = figures(&Story::healthy().writing(-5.0, 20.0).applied(0.0, "pg1").reverted(9.0, "pg1"));
         assert_eq!(read("new_leader", &quiet), Reading::NEVER);
         assert_eq!(read("writes_stopped", &quiet), Reading::Number(0.0));
         assert_eq!(read("writes_back", &quiet), Reading::Nothing, "they never stopped");

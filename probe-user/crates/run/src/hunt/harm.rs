@@ -10,7 +10,7 @@ use super::{
 };
 use netsplit_check::verdict::{Criterion, RunResult, StepDoes, figures::compare};
 use netsplit_history::{
-    FigureKind, Group, Harm, Outage, View, before, by_group, in_order, metrics, outages, two_primaries, zero,
+    FigureKind, Group, Harm, Outage, View, before, by_group, course, in_order, outages, two_primaries, zero,
 };
 use netsplit_protocol::events::Event;
 use netsplit_spec::{accept::TimeLimit, cluster::Inventory};
@@ -108,13 +108,13 @@ fn story(broken: &Criterion<'_>, result: &RunResult, groups: &[Group<'_>], hunte
 }
 
 fn losing(result: &RunResult, events: &[Event], hunted: &dyn Hunted) -> String {
-    let metrics = if result.groups.is_empty() { result.metrics.clone() } else { metrics(events) };
-    let split = metrics.two_writable_primaries.as_ref().is_some_and(|windows| !windows.is_empty());
-    let lasts = metrics.two_writable_primaries.iter().flatten().any(|window| window.open);
+    let course = if result.groups.is_empty() { result.figures.course.clone() } else { course(events) };
+    let split = course.two_writable_primaries.as_ref().is_some_and(|windows| !windows.is_empty());
+    let lasts = course.two_writable_primaries.iter().flatten().any(|window| window.open);
     if let Some(story) = hunted.never_rejoined().filter(|_| lasts) {
         return story.to_owned();
     }
-    match (split, metrics.new_leader_s) {
+    match (split, course.new_leader_s) {
         (true, _) => "Two nodes were writable, and what one of them had acknowledged was discarded",
         (false, Some(_)) => hunted.lacked_writes(),
         (false, None) => "Acknowledged writes are gone, and the leader is the same",

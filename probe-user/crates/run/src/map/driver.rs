@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use netsplit_check::verdict::RunResult;
 use netsplit_history::{WRITE_PAUSE, zero};
+use netsplit_protocol::events::ClientWrite;
 use netsplit_protocol::events::{Event, WriteOutcome};
 
 /// A write that takes this long has waited for the cut.
@@ -20,7 +21,7 @@ pub(super) fn has_used(node: &str, result: &RunResult, events: &[Event]) -> bool
     let is_application =
         |name: &str| result.clients.iter().any(|client| client.name == name && !client.beside);
     events.iter().any(|event| {
-        let Some((.., write)) = event.observation.write().filter(|(name, ..)| is_application(name)) else {
+        let Some(write) = event.after::<ClientWrite>().filter(|write| is_application(&write.client)) else {
             return false;
         };
         if event.boot_ns < zero.at {

@@ -96,8 +96,8 @@ impl MapOutcome {
             harm,
             doubt: findings.doubt(&result),
             is_accepted: findings.broken.iter().all(|criterion| limits::accepts(&cluster.accept, criterion)),
-            has_failover: result.metrics.new_leader_s.is_some(),
-            has_late_failover: is_after_healing(result.metrics.new_leader_s, &result),
+            has_failover: result.figures.course.new_leader_s.is_some(),
+            has_late_failover: is_after_healing(result.figures.course.new_leader_s, &result),
             is_idle: is_idle(&result),
             outage_reaches_the_end: outage_reaches_the_end(&result),
             figures: result.figures.clone(),
@@ -256,14 +256,14 @@ fn outage_reaches_the_end(result: &RunResult) -> bool {
 
 /// Returns the earliest second at which a harm can have begun, if that is known.
 fn began_s(harm: CutHarm, result: &RunResult) -> Option<f64> {
-    let metrics = &result.metrics;
+    let course = &result.figures.course;
     match harm.kind() {
         // A write is lost only when another node leads without it.
         Harm::WrongData => {
             let first_s = result.losses.iter().map(|loss| loss.from_s).reduce(f64::min)?;
-            Some(metrics.new_leader_s.map_or(first_s, |led_s| led_s.max(first_s)))
+            Some(course.new_leader_s.map_or(first_s, |led_s| led_s.max(first_s)))
         }
-        Harm::SplitBrain => Some(metrics.two_writable_primaries.as_ref()?.first()?.from_s),
+        Harm::SplitBrain => Some(course.two_writable_primaries.as_ref()?.first()?.from_s),
         Harm::Outage if !harm.is_until_healed() && result.figures.outage.accepted == Accepted::No => {
             Some(result.phases.first()?.from_s)
         }
@@ -323,7 +323,7 @@ mod tests {
         let cluster = patroni();
         let healed_at = |from_s| {
             let mut result = run_with_an_outage(25.0, 20.0);
-            result.metrics.new_leader_s = Some(22.0);
+            result.figures.course.new_leader_s = Some(22.0);
             result.steps = vec![StepRecord {
                 index: 0,
                 what: "revert".to_owned(),

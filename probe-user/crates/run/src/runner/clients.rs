@@ -5,7 +5,7 @@ use std::time::Duration;
 use netsplit_history::{ClientHistory, History, View, in_order, zero};
 use netsplit_protocol::{
     agent::ClientsOrder,
-    events::{ClientRead, ClientReady, ClientTrouble, Event, NamedWrite, NodeRole, WriteOutcome},
+    events::{ClientRead, ClientReady, ClientTrouble, Event, NodeRole, WriteOutcome},
 };
 use netsplit_spec::{
     clients::{APP, ClientOrder, ClientPlan, Counts, Does, READER},
@@ -78,14 +78,15 @@ pub(super) fn refusal(not_working: &[String], inventory: &Inventory, events: &[E
     ))
 }
 
-/// Returns whether every client that counts writes, as far as it was seen.
+/// Returns whether the other clients that count write as `app` does, as far as it was seen.
 pub(super) fn have_caught_up(events: &[Event]) -> bool {
-    let mut counted =
-        events.iter().filter_map(Event::after::<ClientPlan>).filter(|plan| plan.counts == Counts::Always);
+    let mut counted = events
+        .iter()
+        .filter_map(Event::after::<ClientPlan>)
+        .filter(|plan| plan.counts == Counts::Always && plan.name != APP);
     counted.all(|plan| {
-        let last =
-            events.iter().rev().filter_map(Event::after::<NamedWrite>).find(|it| it.client == plan.name);
-        last.is_none_or(|last| last.write.outcome == WriteOutcome::Acknowledged)
+        let last = events.iter().rev().find_map(|event| event.write_by(&plan.name));
+        last.is_none_or(|last| last.outcome == WriteOutcome::Acknowledged)
     })
 }
 

@@ -13,8 +13,8 @@ use netsplit_history::{View, in_order, put_back};
 use netsplit_protocol::{
     agent::{Request, TO_THE_END},
     events::{
-        ClientReady, Environment, Event, LostAgent, NodeBehind, NodeRole, NodeRows, OfKind, Rows, RowsFound,
-        RowsKept, RowsTwice, RowsUnread, Source, WriteOutcome,
+        ClientReady, Environment, Event, LostAgent, NodeBehind, NodeRole, NodeRows, OfKind, Rows, RowsKept,
+        RowsTwice, RowsUnread, Source, WriteOutcome,
     },
 };
 use netsplit_spec::{
@@ -288,9 +288,7 @@ fn unless_stale(kept: Kept, events: &[Event]) -> Result<Kept, String> {
         return Err(RowsUnread::REMOVED.to_owned());
     }
     match unseen {
-        Some((node, _))
-            if written.last().is_some_and(|last| !kept.ids.contains(&kept.run.id(0, *last))) =>
-        {
+        Some((node, _)) if written.last().is_some_and(|last| !kept.ids.contains(&kept.run.id(0, *last))) => {
             Err(format!(
                 "{} lacks the last acknowledged write, and {node} is not seen and may lead",
                 kept.leader

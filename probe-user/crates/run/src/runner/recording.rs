@@ -125,15 +125,15 @@ impl Attempt<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_protocol::events::{ClientWrite, NamedWrite, Source};
+    use netsplit_protocol::events::{ClientWrite, Source};
     use netsplit_stories::{Story, boot};
 
     #[test]
     fn the_end_also_waits_for_a_new_connection() {
         for (last_s, is_over) in [(4.0, false), (7.0, true)] {
             let story = Story::healthy().writing(0.0, 8.0);
-            let write = story.events.iter().rev().find_map(Event::after::<ClientWrite>).unwrap().clone();
-            let write = NamedWrite { client: "new-connections".to_owned(), session: Session::New, write };
+            let write = story.events.iter().rev().find_map(|event| event.write_by("app")).unwrap().clone();
+            let write = ClientWrite { client: "new-connections".to_owned(), session: Session::New, ..write };
             assert_eq!(
                 all_write_since(&story.tell(last_s, "pg1", Source::Client, write).events, boot(5.0)),
                 is_over

@@ -10,9 +10,9 @@ use super::{
     judge,
     time::{TimeSplit, waited_s},
 };
+use netsplit_check::verdict::Metrics;
 use netsplit_check::verdict::{RunResult, deviations, figures::accepted_because, measured};
 use netsplit_history::milliseconds;
-use netsplit_check::verdict::Metrics;
 
 impl SuiteResult {
     /// Judges a suite from its journal and its runs, by directory. `id` is the name of its own directory. Pure.

@@ -11,8 +11,8 @@ use super::{
     journal::{is_one, one},
     time::TimeSplit,
 };
-use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_check::verdict::Metrics;
+use netsplit_check::verdict::{RunResult, RunVerdict};
 use netsplit_history::Figures;
 use netsplit_protocol::events::Environment;
 use netsplit_scenario::{Judgement, Row};

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Expression, Scope};
 use netsplit_base::clock::{BootInstant, in_seconds};
 use netsplit_history::{
-    Coverage, History, Course, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault,
+    Course, Coverage, History, Transition, TransitionKind, View, Zero, before, cut_ends, first_fault,
     in_order, leaders_of_groups, member_back, new_leader, setup, sources_of_lead, touched, transitions, zero,
 };
 use netsplit_protocol::events::{Environment, Event, EventKind, Watched};

@@ -92,8 +92,7 @@ pub(super) fn two_writable(
 /// Checks whether a primary began a new timeline.
 pub(super) fn timeline(evidence: &Evidence<'_>, grows: bool) -> Evaluation {
     let expected = if grows { "the WAL timeline grows" } else { "the WAL timeline stays the same" };
-    let (Some(before), Some(after)) = evidence.course.timelines
-    else {
+    let (Some(before), Some(after)) = evidence.course.timelines else {
         return Evaluation::unknown(expected, "no primary's timeline was seen");
     };
     let grew = evidence.transitions.iter().find(|transition| transition.what == TransitionKind::TimelineGrew);

@@ -80,7 +80,8 @@ const EXPECTATIONS: [(&str, Reader, Kinds); 18] = [
     (
         "writes-continue",
         |table, _| {
-            let unless_address_moves = table.optional(UNLESS_ADDRESS_MOVES).map(Expression::read).transpose()?;
+            let unless_address_moves =
+                table.optional(UNLESS_ADDRESS_MOVES).map(Expression::read).transpose()?;
             Ok(Check::WritesContinue { unless_address_moves })
         },
         |when| {

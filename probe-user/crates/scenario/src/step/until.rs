@@ -9,7 +9,7 @@ use crate::{
     uninterrupted,
 };
 use netsplit_history::{
-    MemberReturn, Course, View, by_group, in_order, lacks_now, course, patroni::renews_the_key, writing,
+    Course, MemberReturn, View, by_group, course, in_order, lacks_now, patroni::renews_the_key, writing,
 };
 use netsplit_protocol::events::{Environment, Event, EventKind, LogEntry, PatroniRound, StepMark, Watched};
 use netsplit_spec::{

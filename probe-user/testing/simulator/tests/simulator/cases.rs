@@ -109,7 +109,10 @@ fn an_old_primary_that_never_streams_again_is_not_acceptable() {
     let mut case = cut(System::Patroni, 0, &[Expect::NewLeader(8)]);
     case.behaviour.stays_broken = true;
     let run = truthful(case.clone());
-    assert_eq!((run.result.verdict, run.result.metrics.course.member_back_s), (RunVerdict::NotAcceptable, None));
+    assert_eq!(
+        (run.result.verdict, run.result.metrics.course.member_back_s),
+        (RunVerdict::NotAcceptable, None)
+    );
     case.script.limits.recovery = Recovery::Any;
     assert_eq!(truthful(case).result.verdict, RunVerdict::Pass);
 }

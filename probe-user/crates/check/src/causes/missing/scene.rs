@@ -12,9 +12,7 @@ use super::{
 use crate::causes::{Run, look_ups::FailedLookUp, phases::TO_NOTICE};
 use netsplit_base::clock::BootInstant;
 use netsplit_history::{ClientHistory, View};
-use netsplit_protocol::events::{
-    EtcdState, Event, FailedEndpoints, Inside, NodeRole, PoolerState, PortState, Watched,
-};
+use netsplit_protocol::events::{Event, FailedEndpoints, Inside, NodeRole, PoolerState, PortState, Watched};
 use netsplit_spec::cluster::{HostRuns, Server};
 
 /// The servers that are no managers. Other questions are about them.

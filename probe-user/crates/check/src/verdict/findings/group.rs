@@ -14,9 +14,7 @@ use crate::{
         steps::answers,
     },
 };
-use netsplit_history::{
-    Accepted, ClientResult, Figure, Figures, Group, History, Outage, Transition, View,
-};
+use netsplit_history::{Accepted, ClientResult, Figure, Figures, Group, History, Outage, Transition, View};
 use netsplit_scenario::{Evidence, Expectation, ExpectationVerdict};
 use netsplit_spec::{clients::BESIDE, system::SystemKind};
 

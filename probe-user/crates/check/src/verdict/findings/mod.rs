@@ -130,4 +130,3 @@ fn add_first_outage(found: &mut GroupFindings) {
     recording::count_first_outage(&mut found.figures, &first);
     found.outages.push(first);
 }
-

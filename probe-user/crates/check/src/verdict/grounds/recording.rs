@@ -8,9 +8,9 @@ use netsplit_history::{
     Accepted, Health, History, OutageEnd, View, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health,
     lacks_now, stale_reads,
 };
+use netsplit_protocol::events::RunMethod;
 use netsplit_protocol::events::{Checkpoint, Environment, Watched};
 use netsplit_spec::clients::{Does, client_in_words};
-use netsplit_protocol::events::RunMethod;
 
 /// The reads and the WAL of this last time show the state at the end.
 const LAST_SECONDS: Duration = Duration::from_secs(5);

@@ -7,12 +7,12 @@ use netsplit_base::clock::{BootInstant, in_seconds};
 use netsplit_history::{
     Accepted, Health, RESOLUTION, Unseen, View, WorkInWords, app, checkpoint, health, milliseconds, put_back,
 };
+use netsplit_protocol::events::RunMethod;
 use netsplit_protocol::events::{
     Checkpoint, Environment, EventKind, GapCause, LeftBehind, NodeRole, StepMark, Watched, WriteOutcome,
 };
 use netsplit_scenario::{Evidence, Scenario};
 use netsplit_spec::{accept::TimeLimit, clients::APP};
-use netsplit_protocol::events::RunMethod;
 
 #[derive(Default)]
 pub(super) struct Recovered {

@@ -9,9 +9,9 @@ use netsplit_protocol::events::{
     Standbys, Streaming, Watched, WriteOutcome,
 };
 use netsplit_scenario::Scenario;
+use netsplit_spec::clients::{APP, Session};
 use netsplit_spec::cluster::{Store, Timings};
 use netsplit_stories::Story;
-use netsplit_spec::clients::{APP, Session};
 
 pub(super) const DEMOTING: &str = "demoting self because DCS is not accessible and I was a leader";
 pub(super) const RENEWS: &str = "no action. I am (pg1), the leader with the lock";
@@ -53,7 +53,8 @@ pub(super) fn stopped() -> Story {
 fn failing(mut story: Story, from: u8, to: u8, words: &str) -> Story {
     for half in 2 * from..2 * to {
         let (outcome, error) = (WriteOutcome::Failed, Some(words.to_owned()));
-        let write = ClientWrite { error, ..ClientWrite::new(APP, Session::Kept, 1000 + u64::from(half), outcome, 5) };
+        let write =
+            ClientWrite { error, ..ClientWrite::new(APP, Session::Kept, 1000 + u64::from(half), outcome, 5) };
         story = story.tell(f64::from(half) / 2.0 + 0.005, "", Source::Client, write);
     }
     story

@@ -6,8 +6,8 @@ use crate::verdict::{
 };
 use netsplit_history::{Accepted, ClientResult, Warning};
 use netsplit_protocol::events::{
-    Checkpoint, ClientRead, DoubtedCut, EndedBy, Environment, Event, FaultEnded, GapCause, HeldAddresses,
-    Hosts, LastingFault, NamedWrite, Observation, PortState, RowsTwice, Source, Trouble, WalPosition,
+    Checkpoint, ClientRead, ClientWrite, DoubtedCut, EndedBy, Environment, Event, FaultEnded, GapCause,
+    HeldAddresses, Hosts, LastingFault, Observation, PortState, RowsTwice, Source, Trouble, WalPosition,
     Watched,
 };
 use netsplit_scenario::{ExpectationVerdict, Scenario};
@@ -139,7 +139,7 @@ fn a_fresh_row_that_is_lost_does_not_make_a_read_fresh() {
     // pg1 has the rows of `app` up to 0 s, and those of its own client. In the end, these are all of its newest rows.
     let read = |story: Story, at: f64, of_app: Option<[u64; 2]>| {
         let story = story.other_write("beside-pg1", "pg1", at - 0.1, 0.01, "acknowledged");
-        let own = story.events.last().and_then(|it| it.after::<NamedWrite>()).unwrap().write.id;
+        let own = story.events.last().and_then(|it| it.after::<ClientWrite>()).unwrap().id;
         let rows =
             Some(of_app.map(|rows| ("app", rows)).into_iter().chain([("beside-pg1", [own; 2])]).collect());
         story.tell(

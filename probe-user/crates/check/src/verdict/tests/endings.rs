@@ -101,7 +101,9 @@ fn each_step_has_its_effect_and_an_older_record_has_it_in_words() {
         );
         let step = &Scenario::parse("s.toml", "s", &text).expect(keys).steps[1];
         assert_eq!(step.effect(), effect, "{keys}");
-        assert_eq!(StepMark { what: step.in_words(), ..StepMark::default() }.effect(None), effect, "{keys}");
+        let stored = Story::default().step(0.0, 0, &step.in_words(), "begin").events;
+        let migrated = stored.iter().find_map(|event| event.after::<StepEffects>());
+        assert_eq!(migrated.map_or(StepEffect::Other, |effects| effects.steps[0]), effect, "{keys}");
     }
 }
 
@@ -115,7 +117,7 @@ fn the_effects_in_a_record_count_whatever_the_words_of_a_step_are() {
         (2, StepMark::UNDO, StepEffect::Undo),
     ] {
         let mark = StepMark { index, what: what.to_owned(), ..StepMark::default() };
-        assert_eq!(mark.effect(Some(&recorded)), effect, "{what}");
+        assert_eq!(mark.effect(&recorded.steps), effect, "{what}");
     }
 }
 

@@ -5,12 +5,12 @@ use netsplit_protocol::events::{
     ClientWrite, EndedBy, EtcdState, EventKind, FailedEndpoints, FaultEnded, Hosts, LastingFault, NameLookUp,
     PoolerState, Source, WriteOutcome,
 };
+use netsplit_spec::clients::APP;
 use netsplit_spec::{
     clients::Session,
     cluster::{Host, HostRuns, Server, Target},
 };
 use netsplit_stories::{Story, boot};
-use netsplit_spec::clients::{APP};
 
 fn said(story: &Story) -> String {
     result(story).phases.into_iter().map(|phase| phase.because).collect::<Vec<_>>().join(" ")
@@ -63,7 +63,8 @@ fn a_failed_look_up_is_known_by_its_event_and_in_an_older_record_by_its_words() 
         let mut story = stopped();
         for second in 1..30_u16 {
             let (id, error) = (1000 + u64::from(second), Some(error.to_owned()));
-            let write = ClientWrite { error, ..ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Failed, 900) };
+            let write =
+                ClientWrite { error, ..ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Failed, 900) };
             story = story.tell(f64::from(second), "", Source::Client, write);
         }
         story.writing(30.0, 40.0)

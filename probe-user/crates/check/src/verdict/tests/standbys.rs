@@ -4,9 +4,9 @@ use super::takeover::closing;
 use crate::verdict::{RunResult, RunVerdict, figures::harms};
 use netsplit_history::{Accepted, Figure, Warning, in_order, member_back};
 use netsplit_protocol::events::{
-    Checkpoint, ClientWrite, EventKind, GapCause, HeldAddresses, LastWrite, LogicalSlots, NamedWrite,
-    Observation, PathUse, PoolerState, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition,
-    WalReceiver, Watched, WriteOutcome,
+    Checkpoint, ClientWrite, EventKind, GapCause, HeldAddresses, LastWrite, LogicalSlots, Observation,
+    PathUse, PoolerState, SmartShutdown, Source, Standbys, Streaming, Trouble, WalPosition, WalReceiver,
+    Watched, WriteOutcome,
 };
 use netsplit_scenario::{Condition, ExpectationVerdict, Scenario};
 use netsplit_spec::{clients::Session, cluster::Timings};
@@ -234,7 +234,7 @@ fn the_last_write_before_an_outage_waits_by_its_own_position() {
 #[test]
 fn a_write_does_not_wait_while_the_rows_are_read_back() {
     let story = both_from(1.0).write(END - 0.01, 0.01, "acknowledged");
-    let id = story.events.iter().rev().find_map(|event| event.after::<ClientWrite>()).unwrap().id;
+    let id = story.events.iter().rev().find_map(|event| event.write_by("app")).unwrap().id;
     let last = LastWrite { client: "app".to_owned(), id, position: WalPosition("F/0".to_owned()) };
     let story = story.tell(END + 6.0, "", Source::Client, last);
     assert_eq!(seconds(judged(story, "").figures.unreplicated.as_ref()), ("0".to_owned(), false));
@@ -439,18 +439,15 @@ fn a_client_must_be_able_to_connect_again() {
         for second in -8..70 {
             let is_refused = (5..until).contains(&second);
             let write = ClientWrite {
+                client: "new".to_owned(),
+                session: Session::New,
                 id: u64::try_from(second + 9).unwrap(),
                 outcome: if is_refused { WriteOutcome::Failed } else { WriteOutcome::Acknowledged },
                 error: is_refused.then(|| "database is disabled".to_owned()),
                 took_ms: 1,
                 pooled: false,
             };
-            story = story.tell(
-                second.into(),
-                "",
-                Source::Client,
-                NamedWrite { client: "new".to_owned(), session: Session::New, write },
-            );
+            story = story.tell(second.into(), "", Source::Client, write);
         }
         judged(story, "").grounds.recovery
     };

@@ -5,17 +5,17 @@ use std::{path::Path, time::Duration};
 use crate::verdict::{RunResult, RunVerdict};
 use netsplit_history::{Accepted, Health, View, app, health, in_order};
 use netsplit_protocol::events::{
-    ClientReady, ClientWrite, CommandResult, GapCause, NamedWrite, NodeRole, Observation, RowsKept,
-    RowsUnread, Source, Writable, WriteOutcome,
+    ClientReady, ClientWrite, CommandResult, GapCause, NodeRole, Observation, RowsKept, RowsUnread, Source,
+    Writable, WriteOutcome,
 };
 use netsplit_scenario::{ExpectationVerdict, PreparedScenario, Scenario};
+use netsplit_spec::clients::APP;
 use netsplit_spec::{
     clients::Session,
     cluster::{Inventory, Timings},
     policy::Roles,
 };
 use netsplit_stories::{NODES, Story, boot};
-use netsplit_spec::clients::{APP};
 
 pub(super) const COMMANDS: &str = "[system]\nkind = 'commands'\nfailover = '10s'\nrole = 'r'\nwrite = 'w'\nread = 'r'\nports = { data = 7 }\n\
     [system.server.keeper]\n";
@@ -84,13 +84,12 @@ fn old_leader_goes_on() -> Story {
         story = story.tell(0.5, "", Source::Scenario, client.plan).tell(0.5, "", Source::Client, ready);
     }
     for (id, at) in [(1, 9.0), (2, 11.0), (3, 15.0), (4, 25.0)] {
-        let write =
-            ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Acknowledged, 5);
+        let write = ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Acknowledged, 5);
         story = story.tell(
             at,
             "pg1",
             Source::Client,
-            NamedWrite { client: "beside-pg1".to_owned(), session: Session::New, write },
+            ClientWrite { client: "beside-pg1".to_owned(), session: Session::New, ..write },
         );
     }
     let story = story.is(1.0, "pg1", Writable::Yes).is(1.0, "pg2", Writable::No).is(1.0, "pg3", Writable::No);

@@ -92,7 +92,6 @@ impl History {
             && gaps
                 .any(|gap| gap.cause == GapCause::NoAnswer && moment.since(gap.end()) < self.layout.failover)
     }
-
 }
 
 fn undone(ordered: &[&Event]) -> Vec<BootInstant> {

@@ -102,7 +102,8 @@ mod tests {
             (vec![good, bad, good], vec![1, 2, 3], vec![], vec![], vec![2]),
             (vec![good; 2], vec![2, 1, 2, 4, 4, 4], vec![], vec![2, 4], vec![4]),
         ] {
-            let story = outcomes.iter().fold(Story::default().with_clients(), |story, it| story.write(1.0, 0.1, it));
+            let story =
+                outcomes.iter().fold(Story::default().with_clients(), |story, it| story.write(1.0, 0.1, it));
             let twice = RowsTwice::among("postgres", ids.iter().map(|id| (APP, *id)));
             let rows = ids.iter().map(|id| (APP, [*id; 2])).chain([("patient", [1, 9])]).collect();
             let kept = RowsKept { database: "postgres".to_owned(), rows };

@@ -1,9 +1,7 @@
 //! Finds out how the run of a record waited and measured.
 
 use super::{beside, has, words};
-use crate::events::{
-    Checkpoint, Event, EventKind, InsideState, MemberWait, Revision, RunMethod, WalReplay,
-};
+use crate::events::{Checkpoint, Event, EventKind, InsideState, MemberWait, Revision, RunMethod, WalReplay};
 use netsplit_base::clock::BootInstant;
 
 /// Returns the event with the method, unless that is today's.
@@ -19,7 +17,11 @@ pub(super) fn method(ordered: &[&Event]) -> Option<Event> {
     if revision == 0 {
         method.waits_until_nodes_serve = time_of(Checkpoint::Baseline, ordered).is_some();
         // The oldest records have no checkpoints, and were written only when the run had ended.
-        let end = if method.waits_until_nodes_serve { time_of(Checkpoint::End, ordered) } else { Some(BootInstant::default()) };
+        let end = if method.waits_until_nodes_serve {
+            time_of(Checkpoint::End, ordered)
+        } else {
+            Some(BootInstant::default())
+        };
         method.standbys_may_rest_from = end;
         method.member_wait = member_wait(ordered, end.is_some());
         method.late_losses = words::late_losses(ordered);
@@ -36,7 +38,8 @@ fn time_of(checkpoint: Checkpoint, ordered: &[&Event]) -> Option<BootInstant> {
 
 /// Returns what `member-back` waited for in a run without a revision.
 fn member_wait(ordered: &[&Event], has_ended: bool) -> MemberWait {
-    let is_standby = |event: &&Event| matches!(event.after(), Some(InsideState::Answers(it)) if it.in_recovery);
+    let is_standby =
+        |event: &&Event| matches!(event.after(), Some(InsideState::Answers(it)) if it.in_recovery);
     if has::<WalReplay>(ordered) || !has_ended {
         MemberWait::WorkFromTheFirstListing
     } else if ordered.iter().any(is_standby) {
@@ -48,6 +51,7 @@ fn member_wait(ordered: &[&Event], has_ended: bool) -> MemberWait {
 
 /// The recorder gives `rows-found` the time of the `rows-kept` that it follows from. One with a time of its own came from an agent.
 fn agent_compares_rows(ordered: &[&Event]) -> bool {
-    let times_of = |kind| ordered.iter().filter(move |event| event.own().kind() == kind).map(|event| event.boot_ns);
+    let times_of =
+        |kind| ordered.iter().filter(move |event| event.own().kind() == kind).map(|event| event.boot_ns);
     times_of(EventKind::RowsFound).any(|found| times_of(EventKind::RowsKept).all(|kept| kept != found))
 }

@@ -31,7 +31,14 @@ pub fn migrate(events: &mut Vec<Event>) {
 /// Makes an event with the time of a recorded one.
 fn beside<T: OfKind>(recorded: &Event, after: T) -> Event {
     let (wall, boot_ns, source) = (recorded.wall, recorded.boot_ns, Source::Scenario);
-    Event { wall, boot_ns, node: None, source, observation: T::observation(Change { before: None, after }), line: None }
+    Event {
+        wall,
+        boot_ns,
+        node: None,
+        source,
+        observation: T::observation(Change { before: None, after }),
+        line: None,
+    }
 }
 
 fn has<T: OfKind>(ordered: &[&Event]) -> bool {
@@ -54,7 +61,11 @@ fn add_paths(events: &mut [Event]) {
 /// Marks the hosts with a member of etcd that only the settings of a lab name.
 fn add_members_of_etcd(events: &mut [Event]) {
     let lab = events.iter().find_map(Event::after::<Environment>).and_then(|on| on.lab.as_ref());
-    let Some(members) = lab.and_then(|lab| lab_setting::value(&lab.set, lab_setting::ETCD)).map(str::to_owned) else { return };
+    let Some(members) =
+        lab.and_then(|lab| lab_setting::value(&lab.set, lab_setting::ETCD)).map(str::to_owned)
+    else {
+        return;
+    };
     for event in events {
         let Observation::Hosts(all) = &mut event.observation else { continue };
         for host in &mut all.after.hosts {

@@ -1,7 +1,8 @@
 use super::*;
 use crate::events::{
-    Checkpoint, ClientWrite, CutLink, EtcdState, EventKind, FailedEndpoints, LogUnread, MemberWait, NOT_READ_BACK, NameLookUp, Revision, Rows, RowsFound,
-    RowsKept, RowsUnread, RunMethod, Source, StepEffect, StepEffects, StepMark, Trouble, WriteOutcome,
+    Checkpoint, ClientWrite, CutLink, EtcdState, EventKind, FailedEndpoints, LogUnread, MemberWait,
+    NOT_READ_BACK, NameLookUp, Revision, Rows, RowsFound, RowsKept, RowsUnread, RunMethod, Source,
+    StepEffect, StepEffects, StepMark, Trouble, WriteOutcome,
 };
 use netsplit_base::clock::BootInstant;
 use netsplit_spec::{
@@ -69,37 +70,38 @@ fn facts_in_words_become_events_once() {
     assert_eq!(migrated(events.clone()), events);
 }
 
-    #[test]
-    fn a_link_has_the_ports_of_its_ranges() {
-        for (traffic, has_it) in [
-            (None, true),
-            (Some("tcp 5432"), true),
-            (Some("tcp 22, tcp 5400-5500"), true),
-            (Some("tcp 5433-6000"), false),
-            (Some("tcp 15432"), false),
-            (Some("udp 5432, every other protocol"), false),
-        ] {
-            let traffic = traffic.map(str::to_owned);
-            let link = CutLink {
-                from: "a".to_owned(),
-                to: "b".to_owned(),
-                action: Action::Drop,
-                traffic,
-                partly: false,
-            };
-            assert_eq!(words::has_tcp_port(&link, 5432), has_it, "{link:?}");
-        }
+#[test]
+fn a_link_has_the_ports_of_its_ranges() {
+    for (traffic, has_it) in [
+        (None, true),
+        (Some("tcp 5432"), true),
+        (Some("tcp 22, tcp 5400-5500"), true),
+        (Some("tcp 5433-6000"), false),
+        (Some("tcp 15432"), false),
+        (Some("udp 5432, every other protocol"), false),
+    ] {
+        let traffic = traffic.map(str::to_owned);
+        let link = CutLink {
+            from: "a".to_owned(),
+            to: "b".to_owned(),
+            action: Action::Drop,
+            traffic,
+            partly: false,
+        };
+        assert_eq!(words::has_tcp_port(&link, 5432), has_it, "{link:?}");
     }
+}
 
-    #[test]
-    fn an_older_record_says_in_words_what_was_not_seen() {
-        let said = |words: String| migrated([Event::now(None, Source::Client, None, Trouble(words))]).pop().unwrap();
-        let unread = said(format!("{NOT_READ_BACK}no node leads"));
-        assert_eq!(unread.after(), Some(&RowsUnread { why: "no node leads".to_owned() }));
-        assert_eq!(said(format!("{UNREAD_LOG}no answer")).after(), Some(&LogUnread::new("no answer")));
-        assert_eq!(said(UNSEEN_LEADER.to_owned()).kind(), EventKind::LeaderUnseen);
-        for words in [format!("{NOT_READ_BACK}x"), format!("{UNREAD_LOG}x"), UNSEEN_LEADER.to_owned()] {
-            assert_eq!(said(words.clone()).trouble(), Some(words), "a report has the same words");
-        }
-        assert_eq!(said("no node leads".to_owned()).kind(), EventKind::Trouble);
+#[test]
+fn an_older_record_says_in_words_what_was_not_seen() {
+    let said =
+        |words: String| migrated([Event::now(None, Source::Client, None, Trouble(words))]).pop().unwrap();
+    let unread = said(format!("{NOT_READ_BACK}no node leads"));
+    assert_eq!(unread.after(), Some(&RowsUnread { why: "no node leads".to_owned() }));
+    assert_eq!(said(format!("{UNREAD_LOG}no answer")).after(), Some(&LogUnread::new("no answer")));
+    assert_eq!(said(UNSEEN_LEADER.to_owned()).kind(), EventKind::LeaderUnseen);
+    for words in [format!("{NOT_READ_BACK}x"), format!("{UNREAD_LOG}x"), UNSEEN_LEADER.to_owned()] {
+        assert_eq!(said(words.clone()).trouble(), Some(words), "a report has the same words");
     }
+    assert_eq!(said("no node leads".to_owned()).kind(), EventKind::Trouble);
+}

@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 
 use super::{beside, has};
 use crate::events::{
-    ClientWrite, CutLink, EtcdState, Event, FailedEndpoints, InsideState, LeaderUnseen, LogUnread, LostAgent, NOT_READ_BACK,
-    NameLookUp, NodeRole, Observation, Payload, RowsUnread, StepEffect, StepEffects, StepMark, Trouble, Writable,
+    ClientWrite, CutLink, EtcdState, Event, FailedEndpoints, InsideState, LeaderUnseen, LogUnread, LostAgent,
+    NOT_READ_BACK, NameLookUp, NodeRole, Observation, Payload, RowsUnread, StepEffect, StepEffects, StepMark,
+    Trouble, Writable,
 };
 use netsplit_base::clock::BootInstant;
 use netsplit_spec::secrets::{UNREAD_LOG, UNSEEN_LEADER};
@@ -45,21 +46,20 @@ pub(super) fn step_effects(ordered: &[&Event]) -> Option<Event> {
 
 /// Returns what a step did, from words such as `kill etcd on pg1 with SIGTERM`.
 fn effect_of_step(what: &str) -> StepEffect {
-        let words: Vec<_> = what.split(' ').collect();
-        let names_a_site =
-            ["@site:", "@leader-site", "@other-site"].iter().any(|role| what.contains(role));
-        match words[..] {
-            [StepMark::REVERT] => StepEffect::RevertAll,
-            [StepMark::REVERT, ..] => StepEffect::RevertOne,
-            ["stop", ..] => StepEffect::Stop,
-            ["kill", .., "SIGKILL" | "SIGTERM"] => StepEffect::Kill,
-            ["power", "on", ..] | ["link", "up", "on", ..] | ["link", _, "up", "on", ..] => {
-                StepEffect::Machines { are_off: false, names_a_site }
-            }
-            ["power" | "reboot" | "link", ..] => StepEffect::Machines { are_off: true, names_a_site },
-            ["run" | "exec", ..] => StepEffect::Program,
-            _ => StepEffect::Other,
+    let words: Vec<_> = what.split(' ').collect();
+    let names_a_site = ["@site:", "@leader-site", "@other-site"].iter().any(|role| what.contains(role));
+    match words[..] {
+        [StepMark::REVERT] => StepEffect::RevertAll,
+        [StepMark::REVERT, ..] => StepEffect::RevertOne,
+        ["stop", ..] => StepEffect::Stop,
+        ["kill", .., "SIGKILL" | "SIGTERM"] => StepEffect::Kill,
+        ["power", "on", ..] | ["link", "up", "on", ..] | ["link", _, "up", "on", ..] => {
+            StepEffect::Machines { are_off: false, names_a_site }
         }
+        ["power" | "reboot" | "link", ..] => StepEffect::Machines { are_off: true, names_a_site },
+        ["run" | "exec", ..] => StepEffect::Program,
+        _ => StepEffect::Other,
+    }
 }
 
 /// Returns the number of endpoints for each time that etcd was unreachable, unless the record has it. Each error begins with its URL.
@@ -118,6 +118,7 @@ pub(super) fn has_tcp_port(link: &CutLink, port: u16) -> bool {
     let Some(traffic) = &link.traffic else { return true };
     traffic.split(", ").filter_map(|class| class.strip_prefix("tcp ")).any(|ports| {
         let (first, last) = ports.split_once('-').unwrap_or((ports, ports));
-        first.parse().is_ok_and(|first: u16| first <= port) && last.parse().is_ok_and(|last: u16| port <= last)
+        first.parse().is_ok_and(|first: u16| first <= port)
+            && last.parse().is_ok_and(|last: u16| port <= last)
     })
 }

@@ -6,7 +6,7 @@ mod words;
 use super::{findings::state_in_short, run::Run};
 use crate::{summary::longest_phase, system::kind_of, verdict::has_results_in_a_suite};
 use netsplit_check::verdict::{RunResult, StepDoes, StepRecord};
-use netsplit_history::{Accepted, Figures, Course, Transition, TransitionKind as Kind, WRITE_PAUSE};
+use netsplit_history::{Accepted, Course, Figures, Transition, TransitionKind as Kind, WRITE_PAUSE};
 use netsplit_protocol::events::{Acted, StepEffect};
 use netsplit_scenario::{Check, ExpectationVerdict, Scenario};
 use netsplit_spec::system::SystemKind;

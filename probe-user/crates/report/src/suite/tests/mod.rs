@@ -281,7 +281,8 @@ fn the_json() {
         run.metrics = None;
     }
     let json = json(&short).expect("plain data");
-    assert_eq!(serde_json::from_str::<SuiteResult>(&json).expect("reads back"), short);
+    let read: SuiteResult = serde_json::from_str(&json).expect("reads back");
+    assert_eq!(serde_json::to_value(read).unwrap(), serde_json::to_value(&short).unwrap());
     insta::assert_snapshot!(json);
 }
 
@@ -294,7 +295,8 @@ fn every_format_is_written_into_the_suites_directory() {
         assert!(folder.path().join(name).exists(), "{name}");
     }
     let text = fs::read_to_string(folder.path().join("result.json")).expect("a result");
-    assert_eq!(serde_json::from_str::<SuiteResult>(&text).expect("reads back"), result);
+    let read: SuiteResult = serde_json::from_str(&text).expect("reads back");
+    assert_eq!(serde_json::to_value(read).unwrap(), serde_json::to_value(&result).unwrap());
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use crate::number_row::{Behind, Met, NOTHING, Row, count, met, seconds, summed};
 use netsplit_check::verdict::RunResult;
+use netsplit_history::FigureKind;
 use netsplit_history::{Course, TransitionKind};
 use netsplit_protocol::events::EventKind;
-use netsplit_history::FigureKind;
 
 pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
     let (course, sessions) = (&result.figures.course, Behind::Events(EventKind::OpenSession));
@@ -14,7 +14,11 @@ pub(crate) fn rows(result: &RunResult) -> Vec<Row> {
             seconds(course.streaming_lost_s),
             Behind::Moment(course.streaming_lost_s),
         ),
-        ("writes reached no standby", seconds(result.figures.value(FigureKind::Unreplicated)), Behind::Events(EventKind::Lsn)),
+        (
+            "writes reached no standby",
+            seconds(result.figures.value(FigureKind::Unreplicated)),
+            Behind::Events(EventKind::Lsn),
+        ),
         ("an open session hung", seconds(course.clients.session_hung_s), sessions),
         ("open sessions ended", summed(result, count(course.clients.sessions_ended)), sessions),
         (

@@ -82,7 +82,8 @@ fn go_into(directory: &Path, inventory: &Inventory, world: &MadeUp, text: &str) 
     assert!(lock(&world.in_force).is_empty(), "a cut is still in force");
     assert_eq!(rebuild(directory).expect("a whole record").0, result, "a rebuilt result differs");
     let reported = fs::read_to_string(directory.join(REPORT)).expect("a report");
-    assert_eq!(serde_json::from_str::<RunResult>(&reported).expect("reads back"), result);
+    let read: RunResult = serde_json::from_str(&reported).expect("reads back");
+    assert_eq!(serde_json::to_value(read).unwrap(), serde_json::to_value(&result).unwrap());
     result
 }
 
@@ -139,7 +140,7 @@ fn a_paused_server_continues_when_the_run_ends() {
         let acted = result.steps[0].action.as_ref().expect("an action");
         let said = format!("PostgreSQL on pg1 (pid {}) is stopped", postmaster.pid());
         assert_eq!((acted.node.as_deref(), acted.outcome.as_deref()), (Some("pg1"), Some(said.as_str())));
-        assert_eq!(result.metrics.zero, Some(ZeroFrom::Action), "{name}");
+        assert_eq!(result.metrics.course.zero, Some(ZeroFrom::Action), "{name}");
         postmaster.wait_for_state('S');
     }
 }
@@ -299,7 +300,7 @@ fn an_interrupted_run_reverts_its_cuts_and_reports() {
     assert!(result.interrupted);
     assert_eq!((result.verdict, result.reason.as_deref()), (RunVerdict::Error, Some("interrupted")));
     assert_eq!(result.steps[1].error.as_deref(), Some("interrupted"));
-    assert!(result.metrics.new_leader_s.is_some(), "what was seen is reported");
+    assert!(result.metrics.course.new_leader_s.is_some(), "what was seen is reported");
 }
 
 #[test]

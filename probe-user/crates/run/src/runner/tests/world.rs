@@ -22,16 +22,16 @@ use netsplit_protocol::{
     },
     cut::{self, Backend, Cut, CutId, CutStatus, RuleStatus},
     events::{
-        Answered, ClientWrite, ClusterView, Event, EventSink, HitSummary, Inside, InsideState, LeaderKey,
-        MemberList, OfKind, PodState, Reverted, RowsFound, Source, WriteOutcome,
+        Answered, ClientReady, ClientWrite, ClusterView, Event, EventSink, HitSummary, Inside, InsideState,
+        LeaderKey, MemberList, OfKind, PodState, Reverted, RowsKept, Source, WriteOutcome,
     },
 };
+use netsplit_spec::clients::{APP, Session};
 use netsplit_spec::{
     cluster::{Inventory, PodAddresses, Target},
     policy::{Action, NodePlan, PlannedRule},
     proof::{EdgeProbe, PlannedEdge, ProbeMet},
 };
-use netsplit_spec::clients::{APP, Session};
 
 /// A simulated cluster that loses its leader as soon as a cut is hit.
 #[expect(clippy::struct_excessive_bools, reason = "each test sets one of them")]
@@ -198,16 +198,11 @@ impl MadeUpAgent<'_> {
                 return refused("pg3: the connection to the agent has ended");
             }
             Request::EndWatch { .. } if !self.has_client => {}
-            // The observers only report that the client's row is there.
+            // The observers only report that the client's rows are there.
             Request::EndWatch { .. } => {
                 self.tell_steady_writes();
-                let rows = RowsFound {
-                    found: 1,
-                    lost: Vec::new(),
-                    duplicated: Vec::new(),
-                    unacknowledged: Vec::new(),
-                };
-                self.tell(Some("pg1"), rows);
+                let rows = [(APP, [1, 1000])].into_iter().collect();
+                self.tell(Some("pg1"), RowsKept { database: "shop".to_owned(), rows });
             }
             Request::Act(_) if let Some(request) = self.world.patronictl.clone() => {
                 return Ok(Answer::Outcome(ActionOutcome { said: String::new(), request: Some(request) }));
@@ -250,8 +245,7 @@ impl MadeUpAgent<'_> {
         let (events, in_force) = (self.events.clone(), Arc::clone(&self.world.in_force));
         thread::spawn(move || {
             for id in (1000..).take_while(|_| !lock(&in_force).is_empty()) {
-                let write =
-                    ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Failed, 1);
+                let write = ClientWrite::new(APP, Session::Kept, id, WriteOutcome::Failed, 1);
                 events.send(Event::now(None, Source::Client, None, write));
                 thread::sleep(Duration::from_millis(50));
             }
@@ -274,6 +268,8 @@ impl MadeUpAgent<'_> {
             self.tell(Some(node), InsideState::Answers(inside));
         }
         if self.has_client {
+            let (client, database, table) = (APP.to_owned(), "shop".to_owned(), "t".to_owned());
+            self.tell(None, ClientReady { client, database, table, made: false, cluster: None });
             let outcome = WriteOutcome::Acknowledged;
             self.tell(Some("pg1"), ClientWrite::new(APP, Session::Kept, 1, outcome, 1));
         }

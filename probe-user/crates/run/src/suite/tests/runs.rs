@@ -47,7 +47,8 @@ fn go(socket: bool, options: SuiteOptions, pool: &mut MadeUp) -> SuiteResult {
     let stop = || pressed.load(Ordering::Relaxed);
     let (result, _) = run(&suite, options, &directory, &mut [pool], &stop, &mut heard).expect("a journal");
     let text = serde_json::to_string(&result).expect("plain data");
-    assert_eq!(serde_json::from_str::<SuiteResult>(&text).expect("reads back"), result);
+    let read: SuiteResult = serde_json::from_str(&text).expect("reads back");
+    assert_eq!(serde_json::to_value(read).unwrap(), serde_json::to_value(&result).unwrap());
     // The simulated runs leave no record, and the rebuilt suite says so.
     let entries = read_journal(&directory).expect("a journal");
     let again = SuiteResult::of("out", &entries, &BTreeMap::new());

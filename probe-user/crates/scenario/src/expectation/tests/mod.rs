@@ -214,8 +214,10 @@ fn expectations_that_do_not_fit_the_cluster_are_not_judged() {
     let tagged = healthy.clone().set_up(|it| it.noloadbalance = ["pg3".to_owned()].into());
     let is_reader = |server: &ServerState| server.proxy != "primary";
     let without_readers = healthy.clone().without(|event| event.after().is_some_and(is_reader));
-    let write =
-        ClientWrite { id: 1, outcome: WriteOutcome::Acknowledged, took_ms: 1, pooled: true, error: None };
+    let write = ClientWrite {
+        pooled: true,
+        ..ClientWrite::new("app", netsplit_spec::clients::Session::Kept, 1, WriteOutcome::Acknowledged, 1)
+    };
     let pooled = healthy.clone().tell(-1.0, "", Source::Client, write);
     let server = |node: &str, proxy: &str| {
         format!(r#"that = "server"; node = "{node}"; proxy = "{proxy}"; status = "UP"; within = "5s""#)

@@ -19,8 +19,7 @@ use super::{
     writable::Writability,
 };
 use crate::observe::{
-    Client, ENDED_FIRST, Operations, Reporter, StopSignal, Subject, limit, milliseconds, timeout,
-    unless_stopped, work,
+    Client, ENDED_FIRST, Operations, Reporter, StopSignal, Subject, limit, timeout, unless_stopped, work,
 };
 use attempt::Attempt;
 use netsplit_base::{clock::BootInstant, threads::lock};
@@ -230,10 +229,8 @@ impl CommandClient {
             self.writes_to.saw_by(Some(node), WritesTo(node.clone()));
         }
         if counts {
-            self.operations.wrote(
-                node.as_deref(),
-                ClientWrite { error, ..self.operations.write(row, outcome, begin) },
-            );
+            self.operations
+                .wrote(node.as_deref(), ClientWrite { error, ..self.operations.write(row, outcome, begin) });
         }
         if !is_acknowledged && !is_looked_up {
             self.next_node();

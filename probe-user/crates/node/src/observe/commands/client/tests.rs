@@ -2,7 +2,7 @@ use tokio::sync::watch::Sender;
 
 use super::*;
 use crate::observe::fakes;
-use netsplit_protocol::events::{Event, Gap, GapCause, NamedWrite, Watched};
+use netsplit_protocol::events::{Event, Gap, GapCause, Watched};
 use netsplit_spec::{clients::APP, policy::Roles};
 
 /// Computes for three seconds, in another process group than the shell's.
@@ -59,7 +59,7 @@ async fn a_client_with_trouble_of_its_own_does_not_know_whether_its_node_is_writ
 #[tokio::test]
 async fn a_write_in_flight_at_the_end_is_unknown_and_says_nothing_about_its_node() {
     let events = one_write("beside-a", "write = 'sleep 60'", true).await;
-    assert_eq!(find::<NamedWrite>(&events).unwrap().write.outcome, WriteOutcome::Unknown);
+    assert_eq!(find::<ClientWrite>(&events).unwrap().outcome, WriteOutcome::Unknown);
     assert_eq!(find::<Writable>(&events), None);
 }
 
@@ -83,7 +83,7 @@ async fn a_follower_that_has_taken_a_write_has_its_failures_recorded() {
         for _ in 0..2 {
             client.write_next(&StopSignal::of(&stopper)).await;
         }
-        let outcomes = events.try_iter().filter_map(|event| Some(event.after::<NamedWrite>()?.write.outcome));
+        let outcomes = events.try_iter().filter_map(|event| Some(event.after::<ClientWrite>()?.outcome));
         assert_eq!(outcomes.collect::<Vec<_>>(), recorded, "{codes}");
     }
 }
@@ -122,8 +122,8 @@ async fn a_client_begins_with_the_node_that_its_connect_names() {
             .unwrap();
     client.operate(&StopSignal::of(&Sender::new(None))).await;
     let events: Vec<_> = events.try_iter().collect();
-    let event = events.iter().find(|event| event.after::<NamedWrite>().is_some()).unwrap();
-    assert_eq!(event.after::<NamedWrite>().unwrap().write.outcome, WriteOutcome::Acknowledged);
+    let event = events.iter().find(|event| event.after::<ClientWrite>().is_some()).unwrap();
+    assert_eq!(event.after::<ClientWrite>().unwrap().outcome, WriteOutcome::Acknowledged);
     assert_eq!(event.node.as_deref(), Some("b"));
 }
 

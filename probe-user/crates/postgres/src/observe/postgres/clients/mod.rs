@@ -52,6 +52,7 @@ const READS_PER_SESSION: u64 = 5;
 pub(crate) struct App {
     writer: Writer,
     read_back: ReadBack,
+    watching: Watching,
 }
 
 impl App {
@@ -65,12 +66,10 @@ impl App {
         let way = Way::by_string(&inventory.written_to(), access, reporter).map_err(ObserveError::Client)?;
         let table = Table::new().shared_with(users_of_run(inventory, access));
         let read_back = ReadBack::new(reporter, inventory, access, own, &way, &table)?;
-        let mut writer =
+        let writer =
             Writer::new(Operations::new(reporter, APP, Session::Kept, Arc::default()), own, way, table);
-        // A live view can write for days, and does not search for the rows at its end.
-        writer.acknowledged = (watching == Watching::Run).then(Default::default);
         Operations::await_app(reporter);
-        Ok(Self { writer, read_back })
+        Ok(Self { writer, read_back, watching })
     }
 
     /// Makes the table, writes until the watch is stopped, and reads the rows back.
@@ -83,8 +82,9 @@ impl App {
             self.read_back.use_database(database);
             self.writer.write(stop.clone()).await;
         }
-        if let Some(acknowledged) = self.writer.acknowledged.as_ref().filter(|_| found.is_some()) {
-            self.read_back.compare(Some(acknowledged), stop.last_check()).await;
+        // A live view can write for days, and does not read the rows at its end.
+        if found.is_some() && self.watching == Watching::Run {
+            self.read_back.report_rows(true, stop.last_check()).await;
             self.read_back.remove_abandoned().await;
         }
         if self.writer.has_sent_create {
@@ -133,7 +133,7 @@ impl Neighbours {
         end.asked().await;
         let last_check = end.last_check();
         join_all(tables.into_iter().flatten().map(async |table| {
-            table.compare(None, last_check).await;
+            table.report_rows(false, last_check).await;
             table.remove_abandoned().await;
             table.remove().await;
         }))

@@ -4,11 +4,7 @@
 //! proves nothing. Only an answer of the node that leads, both before and after, is accepted; until then the query is repeated.
 //! Without such an answer the count stays unknown, and is never reported as zero.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::OnceLock,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::OnceLock, time::Duration};
 
 use futures_util::future::join_all;
 use tokio::time::sleep;
@@ -25,7 +21,7 @@ use crate::{
 use netsplit_host::address_now;
 use netsplit_node::observe::{Reporter, timeout};
 use netsplit_protocol::events::{
-    NodeRows, Rows, RowsFound, RowsKept, RowsTwice, RowsUnread, Source, TableRemoved, Trouble,
+    NodeRows, Rows, RowsKept, RowsTwice, RowsUnread, Source, TableRemoved, Trouble,
 };
 use netsplit_spec::{
     clients::APP,

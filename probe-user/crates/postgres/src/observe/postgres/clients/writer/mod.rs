@@ -9,7 +9,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use tokio::time::sleep;
 use tokio_postgres::{SimpleQueryRow, error::SqlState};
@@ -23,9 +23,7 @@ use super::{
 };
 use crate::observe::postgres::session::{PostgresSession, StatementError};
 use netsplit_base::clock::BootInstant;
-use netsplit_node::observe::{
-    Client, Operations, StopSignal, limit, milliseconds, timeout, unless_stopped, work,
-};
+use netsplit_node::observe::{Client, Operations, StopSignal, limit, timeout, unless_stopped, work};
 use netsplit_protocol::events::{
     ClientReady, ClientWrite, LastWrite, NameLookUp, Source, WalPosition, WriteOutcome,
 };

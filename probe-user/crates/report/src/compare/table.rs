@@ -7,6 +7,7 @@ use crate::{
 };
 use netsplit_base::clock::in_seconds;
 use netsplit_history::{Figure, Figures};
+use netsplit_run::compare::Measure;
 use netsplit_run::compare::{
     Combination, Comparison, Difference, Given, Named, Reading, Run, Spread, Strength, Unit,
 };
@@ -158,15 +159,8 @@ pub(super) fn figures_behind<'c>(
     cell: &'c Combination,
     measure: &'c str,
 ) -> impl Iterator<Item = &'c Figure> {
-    counted_figures(cell).filter_map(move |figures| match measure {
-        "writes_stopped" => Some(figures.outage_of_the_cluster()),
-        "stranded" => figures.stranded.as_ref(),
-        "unreplicated" => figures.unreplicated.as_ref(),
-        "read_outage" => figures.read_outage.as_ref(),
-        "two_primaries" => Some(&figures.split_brain),
-        "writes_lost" | "lost_anywhere" => Some(&figures.lost_writes),
-        _ => None,
-    })
+    let measure = Measure::all().find(|known| known.name == measure);
+    counted_figures(cell).filter_map(move |figures| measure?.figure_in(figures))
 }
 
 /// Returns the sign for a median of which some values are only lower bounds.

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{MEASURES, application};
+use super::{MEASURES, application, further};
 use Unit::{Count, Seconds, SecondsUntil};
 use netsplit_check::verdict::RunResult;
 use netsplit_history::{Accepted, Figure, FigureKind, Figures, WRITE_PAUSE};
@@ -17,20 +17,39 @@ pub struct Measure {
     pub title: &'static str,
     pub unit: Unit,
     pub read: fn(&Figures) -> Reading,
+    /// The figure that says whether its value is only a lower bound.
+    pub figure: Option<FigureKind>,
 }
 
 impl Measure {
     /// Returns its value in a run. A gap can hide an event, or a part of a figure, so such a run has no value.
     pub(super) fn of(&self, result: &RunResult) -> Reading {
         let reading = (self.read)(&result.figures);
-        let figures = &result.figures;
-        let main = [figures.outage_of_the_cluster(), &figures.lost_writes, &figures.split_brain];
-        let figure = FIGURES.iter().position(|it| it.name == self.name).map(|place| main[place]);
-        let is_unseen =
-            reading == Reading::NEVER && !application::MEASURES.iter().any(|it| it.name == self.name);
-        let is_open = is_unseen || figure.is_some_and(Figure::is_open);
+        let is_among = |measures: &[Self]| measures.iter().any(|measure| measure.name == self.name);
+        let is_open = match self.figure_in(&result.figures) {
+            Some(figure) => is_among(FIGURES) && figure.is_open(),
+            // A run also lacks a figure whose harm a gap has hidden.
+            None => self.figure.is_some() || reading == Reading::NEVER && !is_among(application::MEASURES),
+        };
         let has_gaps = !result.grounds.gaps.is_empty() && result.grounds.coverage.holds != Accepted::Yes;
         if is_open && has_gaps { Reading::Nothing } else { reading }
+    }
+
+    pub(super) const fn showing(self, kind: FigureKind) -> Self {
+        Self { figure: Some(kind), ..self }
+    }
+
+    /// Returns the figure behind it, if the run has that. The outage is that of the cluster, without the applications.
+    pub fn figure_in<'f>(&self, figures: &'f Figures) -> Option<&'f Figure> {
+        match self.figure? {
+            FigureKind::Outage => Some(figures.outage_of_the_cluster()),
+            kind => kind.get(figures),
+        }
+    }
+
+    /// Returns the measures of every run, and those that only some runs have.
+    pub fn all() -> impl Iterator<Item = &'static Self> {
+        MEASURES.iter().chain(application::MEASURES).chain(further::MEASURES)
     }
 }
 
@@ -98,7 +117,7 @@ pub(super) const fn measure(
     unit: Unit,
     read: fn(&Figures) -> Reading,
 ) -> Measure {
-    Measure { name, title, unit, read }
+    Measure { name, title, unit, read, figure: None }
 }
 
 /// RTO, RPO and split brain.
@@ -106,12 +125,15 @@ pub(super) const FIGURES: &[Measure] = &[
     measure("writes_stopped", "longest without writes", Seconds, |of| {
         let written = of.course.writes_acknowledged.is_some();
         known(of.longest_stop_s().or(written.then_some(0.0)))
-    }),
-    measure("writes_lost", "acknowledged writes lost", Count, |of| known(of.lost_writes.value)),
+    })
+    .showing(FigureKind::Outage),
+    measure("writes_lost", "acknowledged writes lost", Count, |of| known(of.lost_writes.value))
+        .showing(FigureKind::LostWrites),
     measure("two_primaries", "two writable primaries", Seconds, |of| {
         let watched = of.course.two_writable_primaries.is_some();
         known(of.course.two_writable_primaries_s.or(watched.then_some(0.0)))
-    }),
+    })
+    .showing(FigureKind::SplitBrain),
 ];
 
 /// The measures of how a run went.
@@ -149,20 +171,23 @@ pub(super) const SPEED: &[Measure] = &[
 
 /// The measures of a run with clients in several places. Scripts read the columns of a CSV by their order, so these come last.
 pub(super) const OF_PLACES: &[Measure] =
-    &[measure("stranded", "partial outage", Seconds, |of| known(of.value(FigureKind::Stranded)))];
+    &[measure("stranded", "partial outage", Seconds, |of| known(of.value(FigureKind::Stranded)))
+        .showing(FigureKind::Stranded)];
 
 /// The measures of the standbys.
 pub(super) const OF_STANDBYS: &[Measure] = &[
     measure("unreplicated", "writes reached no standby", Seconds, |of| {
         known(of.value(FigureKind::Unreplicated))
-    }),
+    })
+    .showing(FigureKind::Unreplicated),
     measure("read_outage", "clients could not read", Seconds, |of| {
         // As with writes, a short pause is no outage.
         known(
             of.value(FigureKind::ReadOutage)
                 .map(|seconds| if seconds < WRITE_PAUSE.as_secs_f64() { 0.0 } else { seconds }),
         )
-    }),
+    })
+    .showing(FigureKind::ReadOutage),
 ];
 
 /// The measures that would say "never" if no role was watched.
@@ -173,11 +198,13 @@ pub(super) const NEED_ROLES: [&str; 5] =
 pub(super) const OF_ALL_CLIENTS: &[Measure] = &[
     measure("lost_anywhere", "lost by all clients", Count, |of| {
         known_count(of.all_clients.and_then(|all| all.lost_writes))
-    }),
+    })
+    .showing(FigureKind::LostWrites),
     measure("outage_anywhere", "longest wait of any client", Seconds, |of| {
         known(of.all_clients.and_then(|all| all.outage_s))
     }),
-    measure("stalest_read", "stalest read", Seconds, |of| known(of.value(FigureKind::StaleReads))),
+    measure("stalest_read", "stalest read", Seconds, |of| known(of.value(FigureKind::StaleReads)))
+        .showing(FigureKind::StaleReads),
 ];
 
 /// Returns the measures of these groups in one list. `N` is their number.
@@ -212,8 +239,8 @@ mod tests {
 
     #[test]
     fn names_are_plain_and_differ() {
-        let names: std::collections::BTreeSet<_> = MEASURES.iter().map(|measure| measure.name).collect();
-        assert_eq!(names.len(), MEASURES.len());
+        let names: std::collections::BTreeSet<_> = Measure::all().map(|measure| measure.name).collect();
+        assert_eq!(names.len(), Measure::all().count());
         assert!(names.iter().all(|name| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_')));
     }
 

@@ -10,6 +10,7 @@ mod described;
 pub(crate) mod design;
 mod factor;
 mod field;
+mod further;
 mod journal;
 mod measure;
 mod patroni;

@@ -227,11 +227,16 @@ impl Ending {
     }
 }
 
-/// Returns the measures of the runs' system, and those of applications if a run has their figures.
+/// Returns the measures of the runs' system, and those of each further figure that a run has.
 fn measures_of(runs: &BTreeMap<String, RunResult>) -> Vec<Measure> {
     let mut measures = measures(runs.values().find_map(|run| run.environment.as_ref()));
     if runs.values().any(|run| run.figures.cluster_outage.is_some()) {
         measures.extend(application::MEASURES);
+    }
+    for measure in super::further::MEASURES {
+        if runs.values().any(|run| measure.figure_in(&run.figures).is_some()) {
+            measures.push(*measure);
+        }
     }
     measures
 }

@@ -69,6 +69,7 @@ fn a_follower_waits_until_a_transition_is_certain() {
 fn the_numbers_of_a_failover() {
     let numbers = serde_json::to_string_pretty(&course(&Story::failover().events)).expect("plain numbers");
     insta::assert_snapshot!(numbers);
+    assert_eq!(course(&Story::failover().events).timelines, (Some(1), Some(2)));
 }
 
 #[test]

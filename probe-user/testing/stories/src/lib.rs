@@ -38,7 +38,7 @@ pub const NODES: [&str; 3] = ["pg1", "pg2", "pg3"];
 
 pub const FAST: Timings = Timings { ttl: 20, loop_wait: 1, retry_timeout: 3 };
 
-/// Events in the order in which a test adds them. They are read like a stored record: those that the migration supplies come first.
+/// Events in the order in which a test adds them. They are migrated like a stored record.
 #[must_use]
 #[derive(Clone, Debug, Default)]
 pub struct Story {
@@ -109,18 +109,21 @@ impl Story {
         let line = Some(self.told() + 1);
         let is_routine = matches!(&observation, Observation::Write(write) if write.after.error.is_none());
         self.events.push(Event { wall, boot_ns, node, source, observation, line });
-        if is_routine && line > Some(1) { self } else { self.migrated() }
+        if is_routine { self } else { self.migrated() }
     }
 
     /// Returns the number of events that the test has added.
     fn told(&self) -> usize {
-        self.events.len() - self.events.iter().take_while(|event| event.line.is_none()).count()
+        self.events.iter().filter(|event| event.line.is_some()).count()
     }
 
-    /// Replaces the events that the migration has supplied so far.
+    /// Replaces the events that the migration has supplied so far. They stand second, because tests look at the first and the last event.
     fn migrated(mut self) -> Self {
-        self.events.drain(..self.events.len() - self.told());
+        self.events.retain(|event| event.line.is_some());
+        let told = self.events.len();
         migrate(&mut self.events);
+        let supplied = self.events.split_off(told);
+        self.events.splice(told.min(1)..told.min(1), supplied);
         self
     }
 

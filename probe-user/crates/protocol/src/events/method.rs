@@ -57,7 +57,8 @@ impl Default for RunMethod {
 impl RunMethod {
     /// Returns the method of a record. `ordered` must be in order.
     pub fn of(ordered: &[&Event]) -> Self {
-        ordered.first().and_then(|first| first.after()).cloned().unwrap_or_default()
+        let mut at_the_start = ordered.iter().take_while(|event| event.boot_ns == ordered[0].boot_ns);
+        at_the_start.find_map(|event| event.after()).cloned().unwrap_or_default()
     }
 }
 

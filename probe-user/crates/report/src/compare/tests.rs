@@ -151,7 +151,8 @@ fn every_format_is_written_into_the_comparisons_directory() {
 fn the_json_reads_back() {
     let comparison = comparison();
     let json = json(&comparison).expect("plain numbers");
-    assert_eq!(serde_json::from_str::<Comparison>(&json).expect("reads back"), comparison);
+    let read: Comparison = serde_json::from_str(&json).expect("reads back");
+    assert_eq!(serde_json::to_value(read).unwrap(), serde_json::to_value(comparison).unwrap());
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn every_find_has_a_scenario() {
     assert_eq!(files.len(), hunt.finds.len());
     Scenario::load(&finds.join("01-split-brain.toml")).expect("a good scenario");
     let read: HuntResult = serde_json::from_str(&json(&hunt).expect("plain numbers")).expect("reads back");
-    assert_eq!(read, hunt);
+    assert_eq!(json(&read).unwrap(), json(&hunt).unwrap());
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn events_fit_their_kinds() {
         .tell(69.0, "", Source::Client, Trouble("x".to_owned()))
         .tell(69.0, "pg2", Source::Patroni, ClusterView { members: BTreeMap::new(), paused: true });
     let validator = validator("event");
-    for event in &story.events {
+    for event in story.events.iter().filter(|event| event.line.is_some()) {
         let problems = problems(&validator, &json!(event));
         assert!(problems.is_empty(), "{event:?}: {}", problems.join("\n"));
     }

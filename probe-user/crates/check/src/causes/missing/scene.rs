@@ -12,7 +12,9 @@ use super::{
 use crate::causes::{Run, look_ups::FailedLookUp, phases::TO_NOTICE};
 use netsplit_base::clock::BootInstant;
 use netsplit_history::{ClientHistory, View};
-use netsplit_protocol::events::{Event, FailedEndpoints, Inside, NodeRole, PoolerState, PortState, Watched};
+use netsplit_protocol::events::{
+    EtcdState, Event, FailedEndpoints, Inside, NodeRole, PoolerState, PortState, Watched,
+};
 use netsplit_spec::cluster::{HostRuns, Server};
 
 /// The servers that are no managers. Other questions are about them.
@@ -54,7 +56,10 @@ impl<'s> Scene<'s> {
 
     pub(super) fn take(&mut self, event: &Event) {
         self.view.take(event);
-        if let Some(failed) = event.after::<FailedEndpoints>() {
+        if let Some(EtcdState::Unreachable(_)) = event.after()
+            && let Some((_, failed)) =
+                self.run.all::<FailedEndpoints>().rfind(|(it, _)| it.boot_ns <= event.boot_ns)
+        {
             self.endpoints = failed.count;
         }
         if let (Some(node), Some(pooler)) = (&event.node, event.after::<PoolerState>())

@@ -309,7 +309,7 @@ fn an_expectation_names_the_client_that_was_not_seen() {
 
 #[test]
 fn without_a_write_it_is_unknown_whether_one_would_be_lost() {
-    let story = Story::healthy().applied(0.0, "pg1").reverted(9.0, "pg1").rows(20.0, &[]);
+    let story = Story::healthy().with_clients().applied(0.0, "pg1").reverted(9.0, "pg1").rows(20.0, &[]);
     let lost = judged(&story, "[[expect]]\nthat = 'no-acknowledged-write-lost'").expectations.remove(0);
     assert_eq!((lost.verdict, lost.observed.as_str()), (ExpectationVerdict::Error, "no client wrote"));
 }

@@ -239,7 +239,11 @@ fn a_client_is_cut_off_only_if_the_node_does_not_answer_it_under_the_cut() {
 fn a_move_explains_no_stall_that_ended_on_the_old_peer_too() {
     for (old_is_back, is_a_cause) in [(18.0, false), (25.0, true)] {
         let is_in_outage = |event: &Event| {
-            let end = if event.node.as_deref() == Some("pg1") && event.write_by("beside-pg1").is_some() {
+            let end = if event.node.as_deref() == Some("pg1")
+                && event
+                    .after::<netsplit_protocol::events::ClientWrite>()
+                    .is_some_and(|write| write.client != "app")
+            {
                 old_is_back
             } else {
                 18.0

@@ -1,7 +1,9 @@
 //! Finds out how the run of a record waited and measured.
 
 use super::{beside, has, words};
-use crate::events::{Checkpoint, Event, EventKind, InsideState, MemberWait, Revision, RunMethod, WalReplay};
+use crate::events::{
+    Checkpoint, Environment, Event, EventKind, InsideState, MemberWait, Revision, RunMethod, WalReplay,
+};
 use netsplit_base::clock::BootInstant;
 
 /// Returns the event with the method, unless that is today's.
@@ -26,7 +28,8 @@ pub(super) fn method(ordered: &[&Event]) -> Option<Event> {
         method.member_wait = member_wait(ordered, end.is_some());
         method.late_losses = words::late_losses(ordered);
     }
-    if method == RunMethod::default() || has::<RunMethod>(ordered) {
+    // Each run begins with its environment.
+    if method == RunMethod::default() || has::<RunMethod>(ordered) || !has::<Environment>(ordered) {
         return None;
     }
     Some(beside(ordered.first()?, method))

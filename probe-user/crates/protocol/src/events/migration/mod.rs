@@ -12,7 +12,7 @@ mod words;
 use super::{Change, Environment, Event, Hosts, Observation, OfKind, Source};
 use netsplit_spec::cluster::{HostRuns, lab_setting};
 
-/// Migrates a record. The supplied events come first, so a stable sort by time puts each before the event that it explains.
+/// Migrates a record. It appends the supplied events, each with the time of a recorded one.
 pub fn migrate(events: &mut Vec<Event>) {
     events.iter_mut().for_each(words::replace_trouble);
     add_paths(events);
@@ -25,7 +25,7 @@ pub fn migrate(events: &mut Vec<Event>) {
     supplied.extend(words::step_effects(&ordered));
     supplied.extend(words::failed_endpoints(&ordered));
     supplied.extend(words::name_look_ups(&ordered));
-    events.splice(..0, supplied);
+    events.extend(supplied);
 }
 
 /// Makes an event with the time of a recorded one.

@@ -23,6 +23,9 @@ fn migrated(events: impl Into<Vec<Event>>) -> Vec<Event> {
 }
 
 fn method_of(events: impl Into<Vec<Event>>) -> RunMethod {
+    let on = r#"{"scenario":"s","kernel":"6","versions":{},"cluster":"c","lab":null,"nodes":[]}"#;
+    let mut events = events.into();
+    events.push(at(0, serde_json::from_str::<Environment>(on).unwrap()));
     RunMethod::of(&migrated(events).iter().collect::<Vec<_>>())
 }
 
@@ -94,8 +97,7 @@ fn a_link_has_the_ports_of_its_ranges() {
 
 #[test]
 fn an_older_record_says_in_words_what_was_not_seen() {
-    let said =
-        |words: String| migrated([Event::now(None, Source::Client, None, Trouble(words))]).pop().unwrap();
+    let said = |words: String| migrated([Event::now(None, Source::Client, None, Trouble(words))]).remove(0);
     let unread = said(format!("{NOT_READ_BACK}no node leads"));
     assert_eq!(unread.after(), Some(&RowsUnread { why: "no node leads".to_owned() }));
     assert_eq!(said(format!("{UNREAD_LOG}no answer")).after(), Some(&LogUnread::new("no answer")));

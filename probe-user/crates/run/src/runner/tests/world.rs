@@ -201,6 +201,8 @@ impl MadeUpAgent<'_> {
             // The observers only report that the client's rows are there.
             Request::EndWatch { .. } => {
                 self.tell_steady_writes();
+                let (client, database, table) = (APP.to_owned(), "shop".to_owned(), "t".to_owned());
+                self.tell(None, ClientReady { client, database, table, made: false, cluster: None });
                 let rows = [(APP, [1, 1000])].into_iter().collect();
                 self.tell(Some("pg1"), RowsKept { database: "shop".to_owned(), rows });
             }
@@ -268,8 +270,6 @@ impl MadeUpAgent<'_> {
             self.tell(Some(node), InsideState::Answers(inside));
         }
         if self.has_client {
-            let (client, database, table) = (APP.to_owned(), "shop".to_owned(), "t".to_owned());
-            self.tell(None, ClientReady { client, database, table, made: false, cluster: None });
             let outcome = WriteOutcome::Acknowledged;
             self.tell(Some("pg1"), ClientWrite::new(APP, Session::Kept, 1, outcome, 1));
         }

@@ -7,7 +7,7 @@ use crate::{
 };
 use netsplit_history::{Accepted, Figure, FigureUnit};
 use netsplit_run::{
-    against::{Change, Changes, Check, Difference, Measure, Noise, RowChanges, Trend},
+    against::{Change, Changes, Check, Difference, Noise, Quantity, RowChanges, Trend},
     suite::SuiteVerdict,
 };
 
@@ -121,7 +121,7 @@ fn note(change: &Change) -> Note {
     Note::new(trend, Text::with_code(&words))
 }
 
-fn figure(measure: &Measure, old: Option<&Figure>, new: Option<&Figure>, margin: f64) -> String {
+fn figure(measure: &Quantity, old: Option<&Figure>, new: Option<&Figure>, margin: f64) -> String {
     let value = |figure: Option<&Figure>| match figure {
         None => "not measured".to_owned(),
         Some(Figure { value: None, .. }) => "unknown".to_owned(),
@@ -140,7 +140,7 @@ fn figure(measure: &Measure, old: Option<&Figure>, new: Option<&Figure>, margin:
     parts.join("; ")
 }
 
-fn number(measure: &Measure, value: f64) -> String {
+fn number(measure: &Quantity, value: f64) -> String {
     match measure.kind().row().unit {
         FigureUnit::Writes | FigureUnit::Slots | FigureUnit::Times => format!("{value:.0}"),
         FigureUnit::Seconds if value <= 0.0 || value >= 0.1 => format!("{value:.1} s"),
@@ -148,14 +148,14 @@ fn number(measure: &Measure, value: f64) -> String {
     }
 }
 
-fn name(measure: &Measure) -> String {
+fn name(measure: &Quantity) -> String {
     let name = match measure {
-        Measure::GroupOutage(group) => return format!("group {group} took no writes"),
-        Measure::ApplicationOutage(application) => return format!("application {application} was down"),
-        Measure::ClusterOutage => "the cluster took no writes",
-        Measure::UncountedLostWrites => "writes lost by clients other than the applications",
-        Measure::SeenThenLost => "rows read and then lost",
-        Measure::Figure(kind) => kind.row().name,
+        Quantity::GroupOutage(group) => return format!("group {group} took no writes"),
+        Quantity::ApplicationOutage(application) => return format!("application {application} was down"),
+        Quantity::ClusterOutage => "the cluster took no writes",
+        Quantity::UncountedLostWrites => "writes lost by clients other than the applications",
+        Quantity::SeenThenLost => "rows read and then lost",
+        Quantity::Figure(kind) => kind.row().name,
     };
     name.to_owned()
 }

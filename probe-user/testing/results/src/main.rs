@@ -1,6 +1,4 @@
 //! The program behind `cargo xtask same-results`. It writes all that netsplit says about stored and simulated runs into a folder.
-//!
-//! `xtask` also builds this source against the crates of another commit. So it should use only what those have had for long.
 
 mod simulated;
 mod stored;

@@ -55,6 +55,12 @@ pub(crate) fn milliseconds(seconds: f64) -> u64 {
     (seconds * 1e3).round() as u64
 }
 
+/// Returns whether the migration has supplied an event.
+fn is_supplied(event: &Event) -> bool {
+    use EventKind::{FailedEndpoints, Method, NameLookUp, StepEffects};
+    event.line.is_none() && matches!(event.kind(), Method | StepEffects | FailedEndpoints | NameLookUp)
+}
+
 fn mark(index: usize, what: &str, phase: &str) -> StepMark {
     StepMark { index, what: what.to_owned(), phase: phase.to_owned(), ..StepMark::default() }
 }
@@ -114,12 +120,12 @@ impl Story {
 
     /// Returns the number of events that the test has added.
     fn told(&self) -> usize {
-        self.events.iter().filter(|event| event.line.is_some()).count()
+        self.events.iter().filter(|event| !is_supplied(event)).count()
     }
 
     /// Replaces the events that the migration has supplied so far. They stand second, because tests look at the first and the last event.
     fn migrated(mut self) -> Self {
-        self.events.retain(|event| event.line.is_some());
+        self.events.retain(|event| !is_supplied(event));
         let told = self.events.len();
         migrate(&mut self.events);
         let supplied = self.events.split_off(told);

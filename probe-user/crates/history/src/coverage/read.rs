@@ -55,7 +55,7 @@ pub(super) struct Reader {
     /// The moments at which a state became unknown because of a connection that was lost before.
     late_losses: Vec<BootInstant>,
     /// The last write of each session that counts.
-    last_writes: BTreeMap<(String, Session), LastWrite>,
+    last_writes: BTreeMap<(String, Session), LastWriteOfSession>,
     /// When the first step after the baseline began, or its cut came into force. With whether that is final.
     fault: Option<(BootInstant, bool)>,
     /// Whether the run has seen these sessions write steadily. Only then is their silence a gap.
@@ -65,7 +65,7 @@ pub(super) struct Reader {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct LastWrite {
+struct LastWriteOfSession {
     end: BootInstant,
     /// The beginning of the first attempt since the last acknowledgement. `None` if this write was acknowledged.
     waits_since: Option<BootInstant>,
@@ -258,7 +258,7 @@ impl Coverage {
         let last = self.reader.last_writes.get(&key).copied();
         let since = last.and_then(|last| last.waits_since).unwrap_or(write.begin);
         let waits_since = (write.outcome != WriteOutcome::Acknowledged).then_some(since);
-        self.reader.last_writes.insert(key, LastWrite { end: write.end, waits_since });
+        self.reader.last_writes.insert(key, LastWriteOfSession { end: write.end, waits_since });
         let Some(last) = last else { return };
         // A client that failed by its own trouble is back only when it tries again.
         let has_failed_in = |gap: &&mut Unseen| {

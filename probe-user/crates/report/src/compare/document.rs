@@ -18,7 +18,7 @@ use crate::{
 };
 use netsplit_check::verdict::figures::harms;
 use netsplit_run::{
-    compare::{Comparison, Run},
+    compare::{ComparedRun, Comparison},
     suite::SuiteVerdict,
 };
 use netsplit_spec::policy::Action;
@@ -138,13 +138,13 @@ fn runs(comparison: &Comparison) -> Block {
 }
 
 /// Links to the run's report, if the run has a record.
-fn name_of(run: &Run) -> Text {
+fn name_of(run: &ComparedRun) -> Text {
     let name = Text::from(&run.directory);
     if run.verdict.is_some() { name.link(Link::Report(run.directory.clone())) } else { name }
 }
 
 /// A PASS names the harm that it would hide. A run that does not count is never green.
-fn verdict(run: &Run) -> Text {
+fn verdict(run: &ComparedRun) -> Text {
     let verdict = verdict_of(run);
     let tone = run_tone(verdict, run.figures.as_ref());
     if !run.counts {

@@ -26,7 +26,7 @@ use crate::{
     written::{is_writable, write_files},
 };
 use netsplit_run::{
-    compare::{Comparison, ComparisonJournalEntry, Run, read_journal},
+    compare::{ComparedRun, Comparison, ComparisonJournalEntry, read_journal},
     rebuild::{RESULT, name},
     recorder::{EVENTS_FILE, read_events},
 };
@@ -77,7 +77,7 @@ fn write_all(directory: &Path, comparison: &Comparison, pictures: &Pictures) -> 
 /// Returns the lanes of the runs that count, if their records can be read.
 fn pictures(directory: &Path, comparison: &Comparison) -> Pictures {
     let runs = comparison.cells.iter().flat_map(table::counted_runs);
-    let picture = |run: &Run| {
+    let picture = |run: &ComparedRun| {
         let events = read_events(&directory.join(&run.directory).join(EVENTS_FILE)).ok()?;
         Some((run.directory.clone(), essence(lanes(&events))))
     };

@@ -10,7 +10,7 @@ use crate::{
     page::{Chart, Panel, chart},
 };
 use netsplit_protocol::events::{LeaderKey, NodeRole, OpenSession, Payload};
-use netsplit_run::compare::{Combination, Run};
+use netsplit_run::compare::{Combination, ComparedRun};
 
 /// The lanes of the runs, by directory, without runs whose record cannot be read.
 pub(super) type Pictures = BTreeMap<String, Lanes>;
@@ -49,7 +49,7 @@ fn panels(cell: &Combination, pictures: &Pictures) -> Vec<Panel> {
 }
 
 /// Returns the lanes with the run's name as their group.
-fn named(lanes: &Lanes, level: &str, run: &Run) -> Lanes {
+fn named(lanes: &Lanes, level: &str, run: &ComparedRun) -> Lanes {
     let mut lanes = lanes.clone();
     for lane in &mut lanes.rows {
         lane.group = format!("{level}, run {}", run.repetition);

@@ -34,7 +34,7 @@ pub(super) fn overview(comparison: &Comparison) -> Option<[Block; 2]> {
     for (scenario, cells) in scenarios {
         let mut row = vec![scenario.clone()];
         for cell in cells {
-            row.push(Outcome::of(cell).map_or("no valid run".to_owned(), |outcome| outcome.in_words()));
+            row.push(CellSummary::of(cell).map_or("no valid run".to_owned(), |outcome| outcome.in_words()));
         }
         table.add(row);
     }
@@ -47,7 +47,7 @@ fn settings(varied: &[Factor], cell: &Combination) -> String {
 }
 
 /// What the runs of one combination have shown. Only `runs` includes those that do not count.
-struct Outcome<'c> {
+struct CellSummary<'c> {
     outage: Option<&'c Spread>,
     worst_outage: Worst,
     application_outage: Option<&'c Spread>,
@@ -80,7 +80,7 @@ struct RunCounts {
     left_out: usize,
 }
 
-impl<'c> Outcome<'c> {
+impl<'c> CellSummary<'c> {
     /// Returns `None` if no run counts.
     fn of(cell: &'c Combination) -> Option<Self> {
         counted_runs(cell).next()?;

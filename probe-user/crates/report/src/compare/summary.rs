@@ -16,7 +16,7 @@ use crate::{
 };
 use netsplit_history::Figures;
 use netsplit_run::{
-    compare::{Comparison, Run},
+    compare::{ComparedRun, Comparison},
     suite::SuiteVerdict,
 };
 
@@ -36,7 +36,7 @@ pub(super) fn blocks(comparison: &Comparison, tables: &[MedianTable<'_>]) -> Vec
     blocks
 }
 
-pub(super) fn verdict_of(run: &Run) -> SuiteVerdict {
+pub(super) fn verdict_of(run: &ComparedRun) -> SuiteVerdict {
     run.verdict.map_or(SuiteVerdict::Error, SuiteVerdict::of_run)
 }
 

@@ -9,7 +9,7 @@ use netsplit_base::clock::in_seconds;
 use netsplit_history::{Figure, Figures};
 use netsplit_run::compare::Measure;
 use netsplit_run::compare::{
-    Combination, Comparison, Difference, Given, Named, Reading, Run, Spread, Strength, Unit,
+    Combination, ComparedRun, Comparison, Difference, Given, Named, Reading, Spread, Strength, Unit,
 };
 
 pub(super) struct MedianTable<'c> {
@@ -132,12 +132,12 @@ fn why_quiet(cells: &[&Combination], measure: &str) -> &'static str {
     }
 }
 
-pub(super) fn all_runs(comparison: &Comparison) -> impl Iterator<Item = &Run> {
+pub(super) fn all_runs(comparison: &Comparison) -> impl Iterator<Item = &ComparedRun> {
     comparison.cells.iter().flat_map(|cell| &cell.runs)
 }
 
 /// Returns the runs that count. Reports take no result from the others.
-pub(super) fn counted_runs(cell: &Combination) -> impl Iterator<Item = &Run> {
+pub(super) fn counted_runs(cell: &Combination) -> impl Iterator<Item = &ComparedRun> {
     cell.runs.iter().filter(|run| run.counts)
 }
 

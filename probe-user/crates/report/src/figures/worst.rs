@@ -11,7 +11,7 @@ use netsplit_check::verdict::figures::{InWords, all_rows, rows};
 use netsplit_history::{Accepted, FigureKind, Figures};
 
 #[derive(Clone, Copy)]
-struct Run<'r> {
+struct RunFigures<'r> {
     name: &'r str,
     directory: Option<&'r str>,
     figures: &'r Figures,
@@ -19,11 +19,11 @@ struct Run<'r> {
 
 /// One figure of one run.
 struct Sample<'r> {
-    run: Run<'r>,
+    run: RunFigures<'r>,
     row: InWords<'r>,
 }
 
-impl Run<'_> {
+impl RunFigures<'_> {
     fn link(self) -> Option<Link> {
         Some(Link::Report(self.directory?.to_owned()))
     }
@@ -42,7 +42,7 @@ pub(crate) fn worst<'r>(
     runs: &(impl DoubleEndedIterator<Item = (&'r str, Option<&'r str>, &'r Figures)> + Clone),
 ) -> Vec<Tile> {
     let runs: Vec<_> =
-        runs.clone().map(|(name, directory, figures)| Run { name, directory, figures }).collect();
+        runs.clone().map(|(name, directory, figures)| RunFigures { name, directory, figures }).collect();
     let (mut tiles, mut further) = (Vec::new(), Vec::new());
     for (index, kind) in FigureKind::MAIN.into_iter().enumerate() {
         let samples: Vec<_> = runs.iter().map(|&run| Sample { run, row: rows(run.figures)[index] }).collect();
@@ -105,9 +105,9 @@ fn of_main_figure(worst: &Sample<'_>, all: &[Sample<'_>]) -> Tile {
 }
 
 /// Returns the run that was worst for the clients that this figure leaves out.
-fn worst_for_other_clients<'r>(kind: FigureKind, runs: &[Run<'r>]) -> Option<Run<'r>> {
-    let wait = |run: &Run<'_>| others::longest_wait(run.figures);
-    let lost = |run: &Run<'_>| (others::lost_writes(run.figures), others::vanished_rows(run.figures));
+fn worst_for_other_clients<'r>(kind: FigureKind, runs: &[RunFigures<'r>]) -> Option<RunFigures<'r>> {
+    let wait = |run: &RunFigures<'_>| others::longest_wait(run.figures);
+    let lost = |run: &RunFigures<'_>| (others::lost_writes(run.figures), others::vanished_rows(run.figures));
     match kind {
         FigureKind::Outage => first_worst(runs, |one, other| wait(one).total_cmp(&wait(other))).copied(),
         FigureKind::LostWrites => first_worst(runs, |one, other| lost(one).cmp(&lost(other))).copied(),
@@ -116,7 +116,7 @@ fn worst_for_other_clients<'r>(kind: FigureKind, runs: &[Run<'r>]) -> Option<Run
 }
 
 /// Returns the worst run of each further figure that shows harm or stale reads, or is not known to be acceptable.
-fn of_further_figures(runs: &[Run<'_>]) -> Vec<Tile> {
+fn of_further_figures(runs: &[RunFigures<'_>]) -> Vec<Tile> {
     let mut samples = Vec::new();
     for &run in runs {
         for row in all_rows(run.figures) {

@@ -1,6 +1,6 @@
 //! The sections below the table of a suite.
 
-use super::{document::Suite, environment, findings::names, run::Run, table::run_tone, top};
+use super::{document::Suite, environment, findings::names, run::SuiteRun, table::run_tone, top};
 use crate::{
     Tone, applications,
     document::{Block, Column, Item, Section, Table, Text},
@@ -31,7 +31,7 @@ pub(super) fn sections(suite: &Suite<'_>) -> [Section; 8] {
 }
 
 /// Returns a run's scenario, with its repetition if the suite has several.
-fn name(suite: &Suite<'_>, run: &Run<'_>) -> String {
+fn name(suite: &Suite<'_>, run: &SuiteRun<'_>) -> String {
     if suite.result.repeat > 1 {
         format!("{} (run {})", run.row.id, run.record.repetition)
     } else {
@@ -39,7 +39,7 @@ fn name(suite: &Suite<'_>, run: &Run<'_>) -> String {
     }
 }
 
-fn verdict(run: &Run<'_>) -> Text {
+fn verdict(run: &SuiteRun<'_>) -> Text {
     Text::from(run.record.verdict.to_string()).tone(run_tone(run.record.verdict, run.figures.as_ref()))
 }
 

@@ -6,7 +6,7 @@ use super::{
     Runs, details,
     findings::{findings, has_further_ones, items},
     limits::Limits,
-    run::Run,
+    run::SuiteRun,
     table, top,
 };
 use crate::document::{Block, Document, OnPage, Section, Text};
@@ -15,7 +15,7 @@ use netsplit_run::suite::{ScenarioRecord, SuiteResult};
 /// A suite, with all that is known of its runs.
 pub(super) struct Suite<'r> {
     pub result: &'r SuiteResult,
-    pub runs: Vec<Run<'r>>,
+    pub runs: Vec<SuiteRun<'r>>,
     pub limits: Limits,
 }
 
@@ -31,11 +31,11 @@ impl<'r> Suite<'r> {
         results: &'r Runs,
         kept: impl Fn(&str, &str) -> Option<String>,
     ) -> Self {
-        let runs = Run::all(result, results, kept);
+        let runs = SuiteRun::all(result, results, kept);
         Self { result, limits: Limits::of(&runs), runs }
     }
 
-    pub(super) fn runs_of(&self, row: &ScenarioRecord) -> impl Iterator<Item = &Run<'r>> + Clone {
+    pub(super) fn runs_of(&self, row: &ScenarioRecord) -> impl Iterator<Item = &SuiteRun<'r>> + Clone {
         self.runs.iter().filter(move |run| run.row.id == row.id)
     }
 

@@ -1,6 +1,6 @@
 //! The limits of a suite, and the rows that have others.
 
-use super::run::Run;
+use super::run::SuiteRun;
 use netsplit_history::FigureKind;
 use netsplit_run::suite::ScenarioRecord;
 use netsplit_spec::accept::{ANY, Accept, Limit};
@@ -26,7 +26,7 @@ struct RowLimits {
 
 impl RowLimits {
     /// A record alone does not say which file set a limit. So without its scenario, all limits of a row count as its own.
-    fn of(run: &Run<'_>) -> Option<Self> {
+    fn of(run: &SuiteRun<'_>) -> Option<Self> {
         let environment = run.result?.environment.as_ref()?;
         let own = run.scenario.as_ref().map(|scenario| &scenario.accept).or(environment.accept.as_ref())?;
         let recovery = environment.recovery_by(&Accept::default());
@@ -52,7 +52,7 @@ pub(super) struct Loosening<'l> {
 }
 
 impl Limits {
-    pub(super) fn of(runs: &[Run<'_>]) -> Self {
+    pub(super) fn of(runs: &[SuiteRun<'_>]) -> Self {
         Self { rows: runs.iter().filter_map(RowLimits::of).collect() }
     }
 

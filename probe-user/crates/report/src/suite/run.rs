@@ -14,7 +14,7 @@ use netsplit_run::{
 use netsplit_scenario::{ExpectationVerdict, Judgement, SCENARIO, Scenario};
 use netsplit_spec::{accept::Accept, cluster::Inventory};
 
-pub(super) struct Run<'r> {
+pub(super) struct SuiteRun<'r> {
     pub row: &'r ScenarioRecord,
     pub record: &'r RunRecord,
     /// `None` if the run has no record, or if the caller has only the suite's result.
@@ -27,7 +27,7 @@ pub(super) struct Run<'r> {
     pub limits_of_inventory: Accept,
 }
 
-impl<'r> Run<'r> {
+impl<'r> SuiteRun<'r> {
     /// Returns all runs of a suite. `kept` returns the text of a file in a run's directory.
     pub(super) fn all(
         suite: &'r SuiteResult,

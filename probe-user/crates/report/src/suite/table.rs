@@ -1,6 +1,6 @@
 //! The table of the written procedure, with what happened in each row.
 
-use super::{document::Suite, observation::observation, run::Run};
+use super::{document::Suite, observation::observation, run::SuiteRun};
 use crate::{
     Tone,
     document::{Block, Cell, Link, Table, Text},
@@ -158,7 +158,7 @@ fn what_happened(suite: &Suite<'_>, row: &ScenarioRecord, figures: &[&Figures]) 
     Cell { folded, ..Text::lines(lines).into() }
 }
 
-fn why_not_passed(run: &Run<'_>) -> String {
+fn why_not_passed(run: &SuiteRun<'_>) -> String {
     let failed = run.failed_expectations();
     // The reason of a failed run has only the names of its expectations.
     let mut clauses = vec![match failed.first() {

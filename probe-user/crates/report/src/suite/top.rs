@@ -4,7 +4,7 @@ use super::{
     document::Suite,
     findings::{Finding, hidden_harm, in_short, items, names, split_off_the_worst},
     picture::picture,
-    run::Run,
+    run::SuiteRun,
     table::{tone, tone_of},
 };
 use crate::{
@@ -97,7 +97,7 @@ pub(super) fn blocks(suite: &Suite<'_>, findings: &[Finding<'_>], verdict: &Text
 }
 
 /// Returns whether a run is known to have done no harm other than stale reads, or an outage that the cluster ended within its limit.
-fn is_safe(run: &Run<'_>) -> bool {
+fn is_safe(run: &SuiteRun<'_>) -> bool {
     let Some(figures) = &run.figures else { return false };
     let has_recovered = run.result.is_some_and(|result| result.grounds.recovery.holds == Accepted::Yes);
     matches!(run.record.verdict, SuiteVerdict::Pass | SuiteVerdict::Fail)
@@ -116,7 +116,7 @@ fn is_inconclusive(verdict: SuiteVerdict) -> bool {
     )
 }
 
-fn went_as_expected(run: &Run<'_>) -> bool {
+fn went_as_expected(run: &SuiteRun<'_>) -> bool {
     let mut expectations = run.result.iter().flat_map(|result| &result.expectations);
     matches!(run.record.verdict, SuiteVerdict::Pass | SuiteVerdict::NotAcceptable | SuiteVerdict::Unknown)
         && expectations.all(|judgement| judgement.verdict == ExpectationVerdict::Pass)
@@ -125,7 +125,7 @@ fn went_as_expected(run: &Run<'_>) -> bool {
 /// Counts the tests that went as expected, the safe ones, and those of each other verdict than PASS.
 fn counts(suite: &Suite<'_>) -> String {
     let (result, totals) = (suite.result, &suite.result.totals);
-    let count = |holds: fn(&Run<'_>) -> bool| {
+    let count = |holds: fn(&SuiteRun<'_>) -> bool| {
         let tests = result
             .scenarios
             .iter()

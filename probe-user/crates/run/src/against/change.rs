@@ -91,13 +91,13 @@ pub enum Difference {
         observed: Option<String>,
     },
     Figure {
-        measure: Measure,
+        measure: Quantity,
         old: Option<Figure>,
         new: Option<Figure>,
         margin: f64,
     },
     LoosenedLimit {
-        measure: Measure,
+        measure: Quantity,
         old: f64,
         new: Option<f64>,
     },
@@ -120,7 +120,7 @@ pub enum Check {
 /// What a figure measures.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(tag = "kind", content = "name", rename_all = "kebab-case")]
-pub enum Measure {
+pub enum Quantity {
     ClusterOutage,
     GroupOutage(String),
     ApplicationOutage(String),
@@ -130,7 +130,7 @@ pub enum Measure {
     Figure(FigureKind),
 }
 
-impl Measure {
+impl Quantity {
     /// Returns the figure that it is, or that it is a detail of.
     pub fn kind(&self) -> FigureKind {
         match self {

@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Change, Check, Difference, Trend, change::has, side::Run};
+use super::{Change, Check, Difference, Trend, change::has, side::RunOfSide};
 use netsplit_check::verdict::Criterion;
 use netsplit_history::{Accepted, OutageEnd};
 use netsplit_scenario::{ExpectationVerdict, Judgement};
 
 #[derive(Clone, Copy)]
-struct Outcome<'r> {
+struct CheckInRun<'r> {
     holds: Accepted,
     expectation: Option<&'r Judgement>,
 }
 
 /// Returns the changes. `of_figures` decides about an expectation that only limits a figure.
-pub(super) fn changes(new: &[&Run], old: &[&Run], of_figures: &[Change]) -> Vec<Change> {
+pub(super) fn changes(new: &[&RunOfSide], old: &[&RunOfSide], of_figures: &[Change]) -> Vec<Change> {
     let (after, before) = (worst(new), worst(old));
     let checks: BTreeSet<_> = after.keys().chain(before.keys()).collect();
     let each = checks.into_iter().map(|check| {
@@ -30,7 +30,7 @@ pub(super) fn changes(new: &[&Run], old: &[&Run], of_figures: &[Change]) -> Vec<
     each.collect()
 }
 
-fn trend(new: Option<Outcome<'_>>, old: Option<Outcome<'_>>, of_figures: &[Change]) -> Trend {
+fn trend(new: Option<CheckInRun<'_>>, old: Option<CheckInRun<'_>>, of_figures: &[Change]) -> Trend {
     let Some(new) = new else { return Trend::Changed };
     let before = old.map_or(Accepted::Yes, |outcome| outcome.holds);
     if new.holds == before {
@@ -44,7 +44,7 @@ fn trend(new: Option<Outcome<'_>>, old: Option<Outcome<'_>>, of_figures: &[Chang
     if is_same_limit && is_known && !has_moved { Trend::Noise } else { trend }
 }
 
-fn worst<'r>(runs: &[&'r Run]) -> BTreeMap<Check, Outcome<'r>> {
+fn worst<'r>(runs: &[&'r RunOfSide]) -> BTreeMap<Check, CheckInRun<'r>> {
     let mut all = BTreeMap::new();
     for (check, outcome) in runs.iter().copied().flat_map(outcomes) {
         let known = all.entry(check).or_insert(outcome);
@@ -55,7 +55,7 @@ fn worst<'r>(runs: &[&'r Run]) -> BTreeMap<Check, Outcome<'r>> {
     all
 }
 
-fn outcomes(run: &Run) -> BTreeMap<Check, Outcome<'_>> {
+fn outcomes(run: &RunOfSide) -> BTreeMap<Check, CheckInRun<'_>> {
     let result = &run.result;
     let seen = |holds: bool| if holds { Accepted::Yes } else { Accepted::No };
     let unaided = |end: Option<&OutageEnd>| match end {
@@ -64,7 +64,7 @@ fn outcomes(run: &Run) -> BTreeMap<Check, Outcome<'_>> {
         Some(_) => Accepted::No,
     };
     let mut all = BTreeMap::new();
-    let mut add = |check, holds| all.insert(check, Outcome { holds, expectation: None });
+    let mut add = |check, holds| all.insert(check, CheckInRun { holds, expectation: None });
     add(Check::FaultLasts, result.grounds.fault.holds);
     add(Check::HealthyForNextRun, seen(!run.lost_its_cluster));
     // What ends the fault of someone else is always unknown.
@@ -94,7 +94,7 @@ fn outcomes(run: &Run) -> BTreeMap<Check, Outcome<'_>> {
             ExpectationVerdict::Error => Accepted::Unknown,
             ExpectationVerdict::Fail => Accepted::No,
         };
-        all.insert(Check::Expectation(judged.name.clone()), Outcome { holds, expectation: Some(judged) });
+        all.insert(Check::Expectation(judged.name.clone()), CheckInRun { holds, expectation: Some(judged) });
     }
     all
 }

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Change, Difference, Measure, Noise, Trend, side::Run};
+use super::{Change, Difference, Noise, Quantity, Trend, side::RunOfSide};
 use netsplit_history::{Accepted, Figure, FigureKind, FigureUnit, Figures, HARMFUL_WAIT, WRITE_PAUSE};
 
-type Readings = BTreeMap<Measure, Figure>;
+type Readings = BTreeMap<Quantity, Figure>;
 
 /// Returns the changes of figures and their limits. Each new run is held against the worst old one.
-pub(super) fn changes(new_runs: &[&Run], old_runs: &[&Run], noise: Noise) -> Vec<Change> {
+pub(super) fn changes(new_runs: &[&RunOfSide], old_runs: &[&RunOfSide], noise: Noise) -> Vec<Change> {
     let runs = [new_runs, old_runs].concat();
     let with_sums = runs.iter().any(|run| has_sums(&run.result.figures));
     let new: Vec<_> = new_runs.iter().map(|run| readings(run, with_sums)).collect();
@@ -34,20 +34,20 @@ fn has_sums(figures: &Figures) -> bool {
 }
 
 /// Returns the measures of all runs by their kinds. The run's own figure comes first in its kind, before those of groups, for example.
-fn measures_in_order<'r>(new: &'r [Readings], old: &'r [Readings]) -> Vec<&'r Measure> {
+fn measures_in_order<'r>(new: &'r [Readings], old: &'r [Readings]) -> Vec<&'r Quantity> {
     let distinct: BTreeSet<_> = new.iter().chain(old).flat_map(Readings::keys).collect();
     let mut measures: Vec<_> = distinct.into_iter().collect();
-    measures.sort_by_key(|measure| (measure.kind(), !matches!(measure, Measure::Figure(_))));
+    measures.sort_by_key(|measure| (measure.kind(), !matches!(measure, Quantity::Figure(_))));
     measures
 }
 
 /// Returns the limit of the first run that has one for this measure.
-fn limit(measure: &Measure, runs: &[Readings]) -> Option<f64> {
+fn limit(measure: &Quantity, runs: &[Readings]) -> Option<f64> {
     runs.iter().find_map(|run| run.get(measure)?.limit)
 }
 
 /// Returns a change if the old runs had a limit, and the new ones have a higher one or none.
-fn loosened_limit(measure: &Measure, new: &[Readings], old: &[Readings]) -> Option<Change> {
+fn loosened_limit(measure: &Quantity, new: &[Readings], old: &[Readings]) -> Option<Change> {
     let old_limit = limit(measure, old)?;
     let new_limit = limit(measure, new);
     let is_loosened = new_limit.is_none_or(|new_limit| new_limit > old_limit);
@@ -59,13 +59,13 @@ fn loosened_limit(measure: &Measure, new: &[Readings], old: &[Readings]) -> Opti
 }
 
 /// Returns the change of the new run with the worst trend.
-fn worst_change(measure: &Measure, new: &[Readings], old: &[Readings], noise: Noise) -> Option<Change> {
+fn worst_change(measure: &Quantity, new: &[Readings], old: &[Readings], noise: Noise) -> Option<Change> {
     let changes = new.iter().map(|run| against_all(measure, run.get(measure), old, noise));
     changes.max_by_key(|change| change.trend)
 }
 
 /// Returns whether chance decides a figure of these runs, such as the node that a reader is connected to.
-fn is_by_chance(kind: FigureKind, runs: &[&Run]) -> bool {
+fn is_by_chance(kind: FigureKind, runs: &[&RunOfSide]) -> bool {
     match kind {
         FigureKind::StaleReads | FigureKind::Latency => true,
         FigureKind::Unreplicated | FigureKind::ReadOutage => {
@@ -75,7 +75,7 @@ fn is_by_chance(kind: FigureKind, runs: &[&Run]) -> bool {
     }
 }
 
-fn against_all(measure: &Measure, new: Option<&Figure>, earlier: &[Readings], noise: Noise) -> Change {
+fn against_all(measure: &Quantity, new: Option<&Figure>, earlier: &[Readings], noise: Noise) -> Change {
     let against = |old: Option<&Figure>| {
         let margin = margin(measure, value(old).unwrap_or(0.0).min(value(new).unwrap_or(0.0)), noise);
         let difference =
@@ -92,16 +92,16 @@ fn value(figure: Option<&Figure>) -> Option<f64> {
 }
 
 /// Returns by how much a value can exceed the `smaller` one by chance.
-fn margin(measure: &Measure, smaller: f64, noise: Noise) -> f64 {
+fn margin(measure: &Quantity, smaller: f64, noise: Noise) -> f64 {
     let pause = WRITE_PAUSE.as_secs_f64();
     match measure {
-        Measure::Figure(FigureKind::Outages) => 1.0,
-        Measure::Figure(FigureKind::Latency) => smaller / 2.0,
-        Measure::Figure(FigureKind::Unreplicated | FigureKind::ReadOutage) if smaller < pause => {
+        Quantity::Figure(FigureKind::Outages) => 1.0,
+        Quantity::Figure(FigureKind::Latency) => smaller / 2.0,
+        Quantity::Figure(FigureKind::Unreplicated | FigureKind::ReadOutage) if smaller < pause => {
             noise.seconds().min(HARMFUL_WAIT.as_secs_f64() - pause)
         }
         // A client on a machine that dies can have one write on its way to the standbys.
-        Measure::UncountedLostWrites if smaller <= 0.0 => 1.0,
+        Quantity::UncountedLostWrites if smaller <= 0.0 => 1.0,
         _ if measure.is_harm() && smaller <= 0.0 => 0.0,
         _ if measure.kind().row().unit == FigureUnit::Writes => noise.writes(),
         // The cluster's timings explain the length of an outage, but not that there is one.
@@ -110,12 +110,12 @@ fn margin(measure: &Measure, smaller: f64, noise: Noise) -> f64 {
     }
 }
 
-fn trend(measure: &Measure, new: Option<&Figure>, old: Option<&Figure>, margin: f64) -> Trend {
+fn trend(measure: &Quantity, new: Option<&Figure>, old: Option<&Figure>, margin: f64) -> Trend {
     let accepted = |figure: Option<&Figure>| figure.map_or(Accepted::Yes, |figure| figure.accepted);
     let is_less_accepted = accepted(new) > accepted(old);
     let Some((old, before)) = old.zip(value(old)) else {
         // The earlier run may have had only one client.
-        let is_of_new_client = matches!(measure, Measure::UncountedLostWrites | Measure::SeenThenLost);
+        let is_of_new_client = matches!(measure, Quantity::UncountedLostWrites | Quantity::SeenThenLost);
         let is_harm = measure.is_harm() && !is_of_new_client && value(new) > Some(0.0);
         return if is_harm || is_less_accepted {
             Trend::Worse
@@ -126,7 +126,7 @@ fn trend(measure: &Measure, new: Option<&Figure>, old: Option<&Figure>, margin: 
         };
     };
     // If all clients count now, the RPO has their writes.
-    if new.is_none() && matches!(measure, Measure::UncountedLostWrites | Measure::SeenThenLost) {
+    if new.is_none() && matches!(measure, Quantity::UncountedLostWrites | Quantity::SeenThenLost) {
         return Trend::Changed;
     }
     let Some((new, after)) = new.zip(value(new)) else { return Trend::Worse };
@@ -161,29 +161,29 @@ fn exactly(count: u64) -> Figure {
 }
 
 /// Returns all figures of a run, with those that a result leaves out because nothing was found.
-fn readings(run: &Run, with_sums: bool) -> Readings {
+fn readings(run: &RunOfSide, with_sums: bool) -> Readings {
     let mut figures = run.result.figures.clone();
     add_omitted_figures(&mut figures, with_sums);
     let mut readings = Readings::new();
     for (kind, figure) in figures.all() {
-        readings.insert(Measure::Figure(kind), figure.clone());
+        readings.insert(Quantity::Figure(kind), figure.clone());
     }
     if run.result.clients.iter().any(|client| !client.counts) || !figures.uncounted.is_empty() {
         let lost_writes = figures.uncounted.iter().map(|client| client.lost_writes).sum();
         let seen_then_lost = figures.uncounted.iter().map(|client| client.seen_then_lost).sum();
-        readings.insert(Measure::UncountedLostWrites, exactly(lost_writes));
-        readings.insert(Measure::SeenThenLost, exactly(seen_then_lost));
+        readings.insert(Quantity::UncountedLostWrites, exactly(lost_writes));
+        readings.insert(Quantity::SeenThenLost, exactly(seen_then_lost));
     }
     if let Some(outage) = figures.cluster_outage {
-        readings.insert(Measure::ClusterOutage, outage);
+        readings.insert(Quantity::ClusterOutage, outage);
     }
     for application in figures.applications {
         if let Some(outage) = application.outage {
-            readings.insert(Measure::ApplicationOutage(application.name), outage);
+            readings.insert(Quantity::ApplicationOutage(application.name), outage);
         }
     }
     for group in &run.result.groups {
-        readings.insert(Measure::GroupOutage(group.name.to_string()), group.figures.outage.clone());
+        readings.insert(Quantity::GroupOutage(group.name.to_string()), group.figures.outage.clone());
     }
     readings
 }

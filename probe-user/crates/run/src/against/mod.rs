@@ -12,7 +12,7 @@ mod side;
 #[cfg(test)]
 mod tests;
 
-pub use change::{Change, Changes, Check, Difference, Measure, RowChanges, SettingChange, Trend};
+pub use change::{Change, Changes, Check, Difference, Quantity, RowChanges, SettingChange, Trend};
 pub use noise::Noise;
 pub use rows::changes;
 pub use side::{AgainstError, Side};

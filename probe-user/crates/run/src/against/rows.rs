@@ -4,7 +4,7 @@ use super::{
     AgainstError, Change, Changes, Difference, Noise, RowChanges, Side, Trend,
     change::has,
     checks, figures, settings,
-    side::{Row, Run},
+    side::{Row, RunOfSide},
 };
 use crate::suite::SuiteVerdict;
 use netsplit_check::verdict::RunVerdict;
@@ -41,7 +41,7 @@ pub fn changes(new: &Side, old: &Side) -> Result<Changes, AgainstError> {
 
 fn of_row(row: &Row, earlier: Option<&Row>) -> RowChanges {
     let (new, old) = (comparable(row), earlier.map_or_default(comparable));
-    let noise_of = |runs: &[&Run]| runs.iter().map(|run| run.noise).reduce(Noise::shared_with);
+    let noise_of = |runs: &[&RunOfSide]| runs.iter().map(|run| run.noise).reduce(Noise::shared_with);
     let noise = noise_of(&new).zip(noise_of(&old)).map(|(new, old)| new.shared_with(old));
     let mut changes = Vec::new();
     if let Some(noise) = noise {
@@ -69,8 +69,8 @@ fn of_row(row: &Row, earlier: Option<&Row>) -> RowChanges {
 }
 
 /// Returns the runs whose figures say something about the scenario.
-fn comparable(row: &Row) -> Vec<&Run> {
-    let shows_something = |run: &&Run| {
+fn comparable(row: &Row) -> Vec<&RunOfSide> {
+    let shows_something = |run: &&RunOfSide| {
         run.result.has_begun() && !run.result.interrupted && run.result.verdict != RunVerdict::Invalid
     };
     row.runs.iter().filter(shows_something).collect()

@@ -30,7 +30,7 @@ pub enum AgainstError {
     Different { new: String, old: String },
     #[error(transparent)]
     #[diagnostic(transparent)]
-    Run(#[from] RebuildError),
+    RunOfSide(#[from] RebuildError),
     #[error(transparent)]
     #[diagnostic(transparent)]
     Journal(#[from] JournalError),
@@ -53,11 +53,11 @@ pub(super) struct Row {
     pub(super) verdict: SuiteVerdict,
     pub(super) reason: Option<String>,
     pub(super) passed: usize,
-    pub(super) runs: Vec<Run>,
+    pub(super) runs: Vec<RunOfSide>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Run {
+pub(super) struct RunOfSide {
     pub(super) result: RunResult,
     pub(super) settings: BTreeMap<String, String>,
     pub(super) noise: Noise,
@@ -66,7 +66,7 @@ pub(super) struct Run {
     pub(super) lost_its_cluster: bool,
 }
 
-impl Run {
+impl RunOfSide {
     pub(super) fn new(result: RunResult, events: &[Event], scenario_text: String) -> Self {
         Self {
             settings: settings::recorded(&result, events),
@@ -91,7 +91,7 @@ impl Side {
         if directory.join(JOURNAL).exists() {
             Self::read_suite(directory)
         } else if directory.join(EVENTS_FILE).exists() {
-            Ok(Self::of_run(Run::read(directory)?))
+            Ok(Self::of_run(RunOfSide::read(directory)?))
         } else {
             Err(AgainstError::NoResult(directory.to_owned()))
         }
@@ -100,10 +100,10 @@ impl Side {
     /// Takes a run that is judged already.
     #[cfg(test)]
     pub(crate) fn of_result(result: RunResult, events: &[Event]) -> Self {
-        Self::of_run(Run::new(result, events, String::new()))
+        Self::of_run(RunOfSide::new(result, events, String::new()))
     }
 
-    fn of_run(run: Run) -> Self {
+    fn of_run(run: RunOfSide) -> Self {
         let (verdict, reason) = judge(Some(&run.result), None, None);
         let scenario = run.result.scenario.clone();
         let passed = usize::from(verdict == SuiteVerdict::Pass);
@@ -129,7 +129,7 @@ impl Side {
                 continue;
             }
             // The suite gives a run without a readable record the verdict `error`.
-            if let Ok(run) = Run::read(&directory.join(folder)) {
+            if let Ok(run) = RunOfSide::read(&directory.join(folder)) {
                 recorded.insert(folder.clone(), run);
             }
         }

@@ -153,7 +153,7 @@ fn a_fault_that_a_higher_limit_has_made_longer_is_not_worse() {
 #[test]
 fn a_measure_keeps_its_form_in_json() {
     let measures =
-        [Measure::Figure(netsplit_history::FigureKind::StoredTwice), Measure::GroupOutage("a".to_owned())];
+        [Quantity::Figure(netsplit_history::FigureKind::StoredTwice), Quantity::GroupOutage("a".to_owned())];
     assert_eq!(
         serde_json::to_string(&measures).unwrap(),
         r#"[{"kind":"stored-twice"},{"kind":"group-outage","name":"a"}]"#

@@ -27,7 +27,7 @@ pub use factor::{Factor, FactorError};
 pub use journal::{ComparisonJournalEntry, ComparisonSettings, JOURNAL, read_journal};
 pub use measure::{Measure, Reading, Unit};
 pub(crate) use postgres::MEASURES as OF_POSTGRES;
-pub use result::{Combination, Comparison, Difference, Given, Named, Run, Strength};
+pub use result::{Combination, ComparedRun, Comparison, Difference, Given, Named, Strength};
 pub use runner::run;
 pub(crate) use statistics::SIGNIFICANCE;
 pub use statistics::Spread;

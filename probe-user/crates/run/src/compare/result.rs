@@ -77,7 +77,7 @@ pub struct Combination {
     /// The level of each factor, in the order of `factors`.
     pub levels: Vec<String>,
     /// The runs of this combination, in the order in which they began.
-    pub runs: Vec<Run>,
+    pub runs: Vec<ComparedRun>,
     /// The statistics of the runs that count, by measure. A measure is left out if none of these runs has a value for it.
     pub spreads: BTreeMap<String, Spread>,
 }
@@ -91,7 +91,7 @@ impl Combination {
 
 /// A run of a comparison.
 #[derive(Clone, Debug, PartialEq, JsonSchema, Serialize, Deserialize)]
-pub struct Run {
+pub struct ComparedRun {
     /// The number of this repetition of the combination, from 1.
     pub repetition: u32,
     /// The run's position among all runs, from 1, in the order in which they began.
@@ -270,7 +270,7 @@ fn cell_of(
             && *of == cell
         {
             let result = results.get(directory);
-            runs.push(Run {
+            runs.push(ComparedRun {
                 repetition: *repetition,
                 turn: *turn,
                 lab: lab.clone(),
@@ -301,7 +301,7 @@ fn readings(result: &RunResult, measures: &[Measure]) -> BTreeMap<String, Readin
 }
 
 /// Returns the values of a measure in the runs that count, in the form that the statistics need.
-fn numbers(runs: &[Run], measure: &str) -> Vec<f64> {
+fn numbers(runs: &[ComparedRun], measure: &str) -> Vec<f64> {
     let counted = runs.iter().filter(|run| run.counts);
     counted.filter_map(|run| run.readings.get(measure)?.counted()).collect()
 }

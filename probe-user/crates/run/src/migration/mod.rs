@@ -1,4 +1,4 @@
-//! How older results differ from today's. `verdict/defaults.rs` has the old defaults of a single run.
+//! How older results differ from today's. `netsplit_protocol::events::migrate` reads the record of a single run.
 //!
 //! A record has its cuts as they were enforced. So only a hunt needs the old meaning of topologies.
 

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use serde::Serialize;
 
 use super::model::{Candidate, Goal, OLD_PRIMARY_S, real};
-use crate::compare::{Comparison, Factor, Reading, Run, Variant};
+use crate::compare::{ComparedRun, Comparison, Factor, Reading, Variant};
 use netsplit_check::verdict::RunVerdict;
 use netsplit_scenario::{
     Condition, PreparedScenario, Scenario,
@@ -160,7 +160,7 @@ impl TuningCase {
         }
     }
 
-    fn outcome(self, folder: &str, run: &Run) -> CaseOutcome {
+    fn outcome(self, folder: &str, run: &ComparedRun) -> CaseOutcome {
         let figures = run.figures.as_ref().filter(|_| run.counts);
         let lost = run.readings.get("lost_anywhere").copied().and_then(Reading::counted);
         // With a failover, only the expectation about the old primary can fail.

@@ -6,7 +6,7 @@ use crate::{
     patroni::PATRONI,
     verdict::{
         Grounds,
-        grounds::Outcome,
+        grounds::MeasuredRun,
         interventions,
         recorded::RecordedRun,
         recording::{self, OutageRecord},
@@ -80,7 +80,7 @@ impl GroupFindings {
         figures.course = evidence.exact_course();
         let grounds = match history {
             Some(history) => {
-                let outcome = Outcome { evidence, history, figures: &figures, failed, accept };
+                let outcome = MeasuredRun { evidence, history, figures: &figures, failed, accept };
                 Grounds::of(run.scenario, &outcome, run.error())
             }
             None => Grounds::default(),

@@ -11,7 +11,7 @@ mod recovery;
 mod tests;
 mod timetable;
 
-pub(super) use overtime::Outcome;
+pub(super) use overtime::MeasuredRun;
 pub(super) use timetable::{Done, Timetable};
 
 use schemars::JsonSchema;
@@ -98,8 +98,8 @@ impl Default for Ground {
 
 impl Grounds {
     /// Judges the grounds. `error` is the error that ended the run, if one did.
-    pub(super) fn of(scenario: &Scenario, outcome: &Outcome<'_>, error: Option<&str>) -> Self {
-        let Outcome { evidence, history, .. } = *outcome;
+    pub(super) fn of(scenario: &Scenario, outcome: &MeasuredRun<'_>, error: Option<&str>) -> Self {
+        let MeasuredRun { evidence, history, .. } = *outcome;
         let Some(zero) = evidence.zero else { return Self::default() };
         if netsplit_history::recording(&evidence.events).is_some() {
             return recording::of(outcome, zero);

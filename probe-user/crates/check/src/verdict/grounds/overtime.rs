@@ -22,7 +22,7 @@ pub(in crate::verdict) struct Overtime {
 }
 
 /// What a run has shown, with its overtime.
-pub(in crate::verdict) struct Outcome<'r> {
+pub(in crate::verdict) struct MeasuredRun<'r> {
     pub(in crate::verdict) evidence: &'r Evidence<'r>,
     pub(in crate::verdict) history: &'r History,
     pub(in crate::verdict) figures: &'r Figures,
@@ -42,8 +42,8 @@ impl Overtime {
     }
 
     /// Returns whether the verdict may be another one without it.
-    pub(super) fn matters(&self, outcome: &Outcome<'_>, zero: Zero, recovery: Accepted) -> bool {
-        let Outcome { figures, failed, .. } = outcome;
+    pub(super) fn matters(&self, outcome: &MeasuredRun<'_>, zero: Zero, recovery: Accepted) -> bool {
+        let MeasuredRun { figures, failed, .. } = outcome;
         let is_quiet = self.is_quiet(outcome, zero);
         let is_harmless = if self.is_slight {
             is_quiet || !self.has_tipped_a_limit(outcome)
@@ -60,7 +60,7 @@ impl Overtime {
     }
 
     /// Returns whether clients wrote all the time, to one leader, and nothing else reacted to the fault.
-    fn is_quiet(&self, Outcome { evidence, history, .. }: &Outcome<'_>, zero: Zero) -> bool {
+    fn is_quiet(&self, MeasuredRun { evidence, history, .. }: &MeasuredRun<'_>, zero: Zero) -> bool {
         let is_then = |change: &Transition| {
             let is_before = |to| change.earliest_s.unwrap_or(change.at_s) < zero.seconds(to);
             let moves_the_lead = change.what.ends_a_leadership() || change.elects_another_than(None);
@@ -75,7 +75,7 @@ impl Overtime {
         !evidence.transitions.iter().any(is_then) && !harms.any(|(from, to)| from < self.to && self.from < to)
     }
 
-    fn has_tipped_a_limit(&self, Outcome { evidence, figures, failed, .. }: &Outcome<'_>) -> bool {
+    fn has_tipped_a_limit(&self, MeasuredRun { evidence, figures, failed, .. }: &MeasuredRun<'_>) -> bool {
         let course = &evidence.course;
         let expected = failed.iter().filter_map(|one| {
             let (value, limit) = match &one.check {
@@ -93,7 +93,11 @@ impl Overtime {
     }
 
     /// Returns whether the verdict was certain while the run was still as written.
-    fn had_failed_before(&self, Outcome { evidence, failed, accept, .. }: &Outcome<'_>, zero: Zero) -> bool {
+    fn had_failed_before(
+        &self,
+        MeasuredRun { evidence, failed, accept, .. }: &MeasuredRun<'_>,
+        zero: Zero,
+    ) -> bool {
         let events: Vec<_> = before(&evidence.events, self.from).cloned().collect();
         let then = Evidence::new(&events, evidence.scope.timings);
         if !failed.is_empty() {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::{Ground, Grounds, Outcome, coverage};
+use super::{Ground, Grounds, MeasuredRun, coverage};
 use netsplit_base::clock::{BootInstant, in_seconds};
 use netsplit_history::{
     Accepted, Health, History, OutageEnd, View, WRITE_PAUSE, WorkInWords, Zero, before, checkpoint, health,
@@ -15,7 +15,7 @@ use netsplit_spec::clients::{Does, client_in_words};
 /// The reads and the WAL of this last time show the state at the end.
 const LAST_SECONDS: Duration = Duration::from_secs(5);
 
-pub(super) fn of(outcome: &Outcome<'_>, zero: Zero) -> Grounds {
+pub(super) fn of(outcome: &MeasuredRun<'_>, zero: Zero) -> Grounds {
     let evidence = outcome.evidence;
     let gaps = coverage::gaps(evidence, zero);
     let fault = Ground::new(Accepted::Yes, "the record has no fault that had to last");
@@ -41,7 +41,7 @@ enum End {
 }
 
 impl End {
-    fn ground(self, outcome: &Outcome<'_>) -> Ground {
+    fn ground(self, outcome: &MeasuredRun<'_>) -> Ground {
         let events = &outcome.evidence.events;
         let are_strict = RunMethod::of(events).has_strict_defaults;
         match self {
@@ -59,7 +59,7 @@ impl End {
     }
 }
 
-fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> End {
+fn at_the_end(outcome: &MeasuredRun<'_>, nodes: &[&str], begin: BootInstant) -> End {
     let events = &outcome.evidence.events;
     let end = checkpoint(events, Checkpoint::End).unwrap_or(outcome.evidence.end);
     let seen = View::after(before(events, end)).checkup(nodes);
@@ -98,7 +98,7 @@ fn at_the_end(outcome: &Outcome<'_>, nodes: &[&str], begin: BootInstant) -> End 
 }
 
 /// Returns the signs of a fault that is still in force. A standby that is cut off says for a minute that it streams, for example.
-fn lasting_faults(outcome: &Outcome<'_>, end: BootInstant) -> Vec<String> {
+fn lasting_faults(outcome: &MeasuredRun<'_>, end: BootInstant) -> Vec<String> {
     let mut signs = Vec::new();
     if outcome.evidence.last.list.as_ref().is_some_and(|list| list.paused) {
         signs.push("Patroni is in maintenance mode, and would not fail over".to_owned());

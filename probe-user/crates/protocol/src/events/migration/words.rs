@@ -65,7 +65,10 @@ fn effect_of_step(what: &str) -> StepEffect {
 /// Returns the number of endpoints for each time that etcd was unreachable, unless the record has it. Each error begins with its URL.
 pub(super) fn failed_endpoints(ordered: &[&Event]) -> Vec<Event> {
     let mut supplied = Vec::new();
-    for event in ordered.iter().take_while(|event| event.after::<FailedEndpoints>().is_none()) {
+    if has::<FailedEndpoints>(ordered) {
+        return supplied;
+    }
+    for event in ordered {
         if let Some(EtcdState::Unreachable(errors)) = event.after() {
             let count = errors.split("; ").filter(|error| error.starts_with("http")).count();
             supplied.push(beside(event, FailedEndpoints { count }));

@@ -6,7 +6,7 @@ mod words;
 
 use std::cmp::Reverse;
 
-use super::run::Run;
+use super::run::SuiteRun;
 use crate::{summary::longest_phase, text::grouped, verdict::end_with_help};
 use netsplit_check::{
     causes::{Advice, Cause, PhaseState, Subject, name},
@@ -70,7 +70,7 @@ struct Case<'r> {
     kind: Kind,
     row: &'r ScenarioRecord,
     /// `None` if the row was not run.
-    run: Option<&'r Run<'r>>,
+    run: Option<&'r SuiteRun<'r>>,
     figure: Option<InWords<'r>>,
     /// What the run says about harm that has no figure.
     detail: Option<String>,
@@ -87,7 +87,7 @@ struct Why<'r> {
 }
 
 /// Returns the findings, the worst first.
-pub(super) fn findings<'r>(suite: &'r SuiteResult, runs: &'r [Run<'r>]) -> Vec<Finding<'r>> {
+pub(super) fn findings<'r>(suite: &'r SuiteResult, runs: &'r [SuiteRun<'r>]) -> Vec<Finding<'r>> {
     let mut cases: Vec<_> = runs.iter().flat_map(cases_of).collect();
     for row in suite.scenarios.iter().filter(|row| row.runs.is_empty()) {
         let kind = Kind::NotPassed(Reverse(SuiteVerdict::NotRun));
@@ -195,12 +195,12 @@ impl Kind {
 }
 
 impl<'r> Case<'r> {
-    fn new(kind: Kind, run: &'r Run<'r>, figure: Option<InWords<'r>>, detail: Option<String>) -> Self {
+    fn new(kind: Kind, run: &'r SuiteRun<'r>, figure: Option<InWords<'r>>, detail: Option<String>) -> Self {
         let why = run.result.zip(kind.subject()).map(|(result, subject)| Why::find(result, subject));
         Self { kind, row: run.row, run: Some(run), figure, detail, why: why.unwrap_or_default() }
     }
 
-    fn told(kind: Kind, run: &'r Run<'r>, detail: impl Into<String>) -> Self {
+    fn told(kind: Kind, run: &'r SuiteRun<'r>, detail: impl Into<String>) -> Self {
         Self::new(kind, run, None, Some(detail.into()))
     }
 
@@ -265,7 +265,7 @@ impl<'r> Why<'r> {
     }
 }
 
-fn cases_of<'r>(run: &'r Run<'r>) -> Vec<Case<'r>> {
+fn cases_of<'r>(run: &'r SuiteRun<'r>) -> Vec<Case<'r>> {
     let mut cases = run.figures.as_ref().map_or_default(|figures| cases_of_figures(run, figures));
     cases.extend(no_recovery(run).map(|state| Case::told(Kind::NoRecovery, run, state)));
     for change in run.result.iter().flat_map(|result| &result.left_behind) {
@@ -293,7 +293,7 @@ fn cases_of<'r>(run: &'r Run<'r>) -> Vec<Case<'r>> {
     cases
 }
 
-fn cases_of_figures<'r>(run: &'r Run<'r>, figures: &'r Figures) -> Vec<Case<'r>> {
+fn cases_of_figures<'r>(run: &'r SuiteRun<'r>, figures: &'r Figures) -> Vec<Case<'r>> {
     let mut cases = Vec::new();
     for mut row in all_rows(figures) {
         // Applications have a finding of their own.
@@ -347,7 +347,7 @@ fn harm_in(row: &InWords<'_>, figures: &Figures) -> Option<Kind> {
 }
 
 /// Returns the state of a cluster that did not recover, in the run or after it.
-fn no_recovery<'r>(run: &Run<'r>) -> Option<&'r str> {
+fn no_recovery<'r>(run: &SuiteRun<'r>) -> Option<&'r str> {
     if let Some(result) = run.result
         && result.grounds.recovery.holds == Accepted::No
     {

@@ -116,7 +116,7 @@ fn linked_names<'r>(rows: impl Iterator<Item = (&'r ScenarioRecord, Option<Link>
 }
 
 fn names_of(cases: &[&Case<'_>]) -> Text {
-    linked_names(cases.iter().map(|case| (case.row, case.run.and_then(crate::suite::run::Run::link))))
+    linked_names(cases.iter().map(|case| (case.row, case.run.and_then(crate::suite::run::SuiteRun::link))))
 }
 
 /// Returns the rows of a finding. If they have several details, each detail is a line below it, with its own rows.

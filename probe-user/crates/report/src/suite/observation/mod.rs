@@ -3,7 +3,7 @@
 mod request;
 mod words;
 
-use super::{findings::state_in_short, run::Run};
+use super::{findings::state_in_short, run::SuiteRun};
 use crate::{summary::longest_phase, system::kind_of, verdict::has_results_in_a_suite};
 use netsplit_check::verdict::{RunResult, StepDoes, StepRecord};
 use netsplit_history::{Accepted, Course, Figures, Transition, TransitionKind as Kind, WRITE_PAUSE};
@@ -87,7 +87,7 @@ const RETURNING: [Kind; 7] = [
 ];
 
 /// Returns one sentence of what the cluster did. `None` if the run shows nothing about it.
-pub(super) fn observation(run: &Run<'_>) -> Option<String> {
+pub(super) fn observation(run: &SuiteRun<'_>) -> Option<String> {
     let figures = run.figures.as_ref()?;
     if !has_results_in_a_suite(run.record) {
         return None;

@@ -1,6 +1,6 @@
 //! Reads from the record when the fault of an action ended, and why.
 
-use super::{EarlyEnd, Fault, Run};
+use super::{EarlyEnd, Fault, FaultRecord};
 use crate::verdict::grounds::timetable::{Done, SLACK};
 use netsplit_base::clock::BootInstant;
 use netsplit_history::{TransitionKind, View, before};
@@ -9,7 +9,7 @@ use netsplit_scenario::Evidence;
 use netsplit_spec::cluster::Server;
 
 /// Returns the fault that ends with this event, such as a stop or a pause.
-pub(super) fn fault(run: &Run<'_>, event: &Event, ended: &FaultEnded) -> Fault<'static> {
+pub(super) fn fault(run: &FaultRecord<'_>, event: &Event, ended: &FaultEnded) -> Fault<'static> {
     let node = event.node.as_deref().unwrap_or_default();
     let end = event.boot_ns;
     let early_end = early_end(run, ended, node, end);
@@ -29,7 +29,7 @@ pub(super) fn fault(run: &Run<'_>, event: &Event, ended: &FaultEnded) -> Fault<'
 }
 
 /// Returns what to blame if this end came too early. Returns `None` if the scenario allows such an end at any time.
-fn early_end(run: &Run<'_>, ended: &FaultEnded, node: &str, end: BootInstant) -> Option<EarlyEnd> {
+fn early_end(run: &FaultRecord<'_>, ended: &FaultEnded, node: &str, end: BootInstant) -> Option<EarlyEnd> {
     let is_supervised = run.allows_resets || run.setup.probed;
     let mut meanwhile =
         run.table.steps.iter().filter(|step| ended.since < step.begin && step.begin <= end + SLACK);
@@ -48,7 +48,11 @@ fn early_end(run: &Run<'_>, ended: &FaultEnded, node: &str, end: BootInstant) ->
 }
 
 /// Returns the maintenance mode that a step has switched on, if it was seen to end before netsplit asked for that.
-pub(super) fn maintenance(run: &Run<'_>, step: &Done<'_>, evidence: &Evidence<'_>) -> Option<Fault<'static>> {
+pub(super) fn maintenance(
+    run: &FaultRecord<'_>,
+    step: &Done<'_>,
+    evidence: &Evidence<'_>,
+) -> Option<Fault<'static>> {
     if step.maintenance() != Some(true) {
         return None;
     }

@@ -1,6 +1,6 @@
 //! Reads from the record when a cut on one node ended, and why.
 
-use super::{EarlyEnd, Fault, Run};
+use super::{EarlyEnd, Fault, FaultRecord};
 use crate::verdict::grounds::timetable::SLACK;
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::{Applied, Event, Reverted, Unenforced};
@@ -8,7 +8,7 @@ use netsplit_scenario::{ApplyStep, StepKind};
 
 /// A cut on one node.
 struct Cut<'r> {
-    run: &'r Run<'r>,
+    run: &'r FaultRecord<'r>,
     /// The event of `applied`.
     event: &'r Event,
     applied: &'r Applied,
@@ -25,7 +25,7 @@ struct End<'r> {
 }
 
 /// Returns the fault that begins with this event.
-pub(super) fn fault<'r>(run: &'r Run<'r>, event: &'r Event, applied: &'r Applied) -> Fault<'r> {
+pub(super) fn fault<'r>(run: &'r FaultRecord<'r>, event: &'r Event, applied: &'r Applied) -> Fault<'r> {
     let cut = Cut { run, event, applied, step: applying_step(run, event.boot_ns) };
     let end = cut.end();
     // The lease that netsplit chooses itself is only a safeguard, and no planned end.
@@ -42,7 +42,7 @@ pub(super) fn fault<'r>(run: &'r Run<'r>, event: &'r Event, applied: &'r Applied
 }
 
 /// Returns the last step that applies a cut and had begun at this moment.
-fn applying_step<'r>(run: &Run<'r>, at: BootInstant) -> Option<&'r ApplyStep> {
+fn applying_step<'r>(run: &FaultRecord<'r>, at: BootInstant) -> Option<&'r ApplyStep> {
     for step in run.table.steps.iter().rev() {
         if let Some(StepKind::Apply(apply)) = step.kind
             && (step.begin < at || step.end == at)

@@ -34,7 +34,7 @@ pub(super) fn of(scenario: &Scenario, evidence: &Evidence<'_>) -> Lasted {
         let fix = "revert such a cut before the pod is replaced, or write its rules without `peers`";
         return Lasted { ground: Ground::new(Accepted::No, format!("{outdated}; {fix}")), overtime: None };
     }
-    let run = Run::read(scenario, evidence);
+    let run = FaultRecord::read(scenario, evidence);
     let faults = run.faults(evidence);
     if let Some(why) = faults.iter().find_map(|fault| fault.ended_early(&run.table)) {
         return Lasted { ground: Ground::new(Accepted::No, why), overtime: None };
@@ -84,7 +84,7 @@ fn seconds(span: Duration) -> String {
 }
 
 /// What all faults of a run are compared with.
-struct Run<'r> {
+struct FaultRecord<'r> {
     table: Timetable<'r>,
     setup: PatroniSetup,
     /// Whether a watchdog or the cluster may reset a host.
@@ -97,7 +97,7 @@ struct Run<'r> {
     not_in_force: Vec<&'r Event>,
 }
 
-impl<'r> Run<'r> {
+impl<'r> FaultRecord<'r> {
     fn read(scenario: &'r Scenario, evidence: &Evidence<'r>) -> Self {
         let events = evidence.events.iter().copied();
         let not_in_force = events

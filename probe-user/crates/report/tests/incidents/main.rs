@@ -5,6 +5,7 @@
 mod drawn;
 mod fencing;
 mod first_screen;
+mod migration;
 mod pair;
 mod reasons;
 

@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path};
 
+use netsplit_check::verdict::RunResult;
 use netsplit_report::{Paint, terminal};
 use netsplit_run::{hunt::TrialOutcome, map::MapOutcome, policy_run::RunTimes};
 use netsplit_simulator::{Case, Run, simulate};
@@ -11,16 +12,20 @@ use crate::Failure;
 
 /// Writes the summary and the result of one seed, and what a hunt and a map would make of that run.
 pub(crate) fn write(seed: u64, out: &Path) -> Result<(), Failure> {
-    let Run { case, events, mut result, .. } = simulate(Case::draw(seed));
+    let Run { case, events, result: whole, .. } = simulate(Case::draw(seed));
+    let mut json = serde_json::to_value(&whole)?;
+    forget_lines(&mut json);
+    // The JSON of the figures lacks what `metrics` has.
+    let mut result =
+        RunResult { figures: whole.figures, groups: whole.groups, ..serde_json::from_value(json)? };
     // The simulator takes the date from the real clock.
     result.started = None;
     let inventory = case.inventory();
-    let mut results = json!({
+    let results = json!({
         "run": result,
         "hunt": TrialOutcome::of(result.clone(), &events, &inventory),
         "map": MapOutcome::of(result.clone(), &inventory, RunTimes::of(&inventory, None), None),
     });
-    forget_lines(&mut results);
     fs::create_dir_all(out)?;
     let text = format!("{}\n{results:#}\n", terminal(&result, Paint::Plain));
     Ok(fs::write(out.join(format!("seed-{seed}.txt")), text)?)

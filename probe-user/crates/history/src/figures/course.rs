@@ -12,7 +12,7 @@ use crate::{
     members::{member_back, member_lost, touched},
     zero::milliseconds,
 };
-use netsplit_protocol::events::{Event, InsideState, WriteOutcome};
+use netsplit_protocol::events::{Event, GapCause, InsideState, RunMethod, WriteOutcome};
 use netsplit_spec::clients::APP;
 
 /// The course of a run. Times count from the event in `zero`. `null` means that something did not happen, or that netsplit could not see
@@ -52,7 +52,7 @@ pub struct Course {
     pub writes_lost: Option<u64>,
     /// The number of writes that were in the table more than once after the run.
     pub writes_duplicated: Option<u64>,
-    /// The number of writes that were in the table after the run, but were never acknowledged.
+    /// The number of writes that were in the table after the run, but were never acknowledged. `null` if the record may lack writes.
     pub writes_unacknowledged: Option<u64>,
     /// What clients met at the nodes that had a cut or an action.
     #[serde(default)]
@@ -135,7 +135,7 @@ impl Course {
             timelines: (timeline(before(ordered, zero.at)), timeline(ordered.iter().copied())),
             ..Self::default()
         };
-        course.take_writes(history, zero);
+        course.take_writes(history, zero, &RunMethod::of(ordered));
         course.take_primaries(&history.roles, zero);
         let holders = history.roles.two_holders.iter().flatten();
         course.two_holders = holders
@@ -179,7 +179,7 @@ impl Course {
         }
     }
 
-    fn take_writes(&mut self, history: &History, zero: Zero) {
+    fn take_writes(&mut self, history: &History, zero: Zero, method: &RunMethod) {
         if let Some(app) = history.client(APP) {
             let Stops { first, longest } = Stops::find(app, history, zero);
             self.writes_stopped_s = first.map(|stop| zero.seconds(stop.begin));
@@ -195,7 +195,11 @@ impl Course {
             if let Some((_, rows)) = &app.rows {
                 self.writes_lost = Some(rows.lost.len() as u64);
                 self.writes_duplicated = Some(rows.duplicated.len() as u64);
-                self.writes_unacknowledged = Some(rows.unacknowledged.len() as u64);
+                // Acknowledgements can have gone with a connection.
+                let has_all_writes = app.gaps.iter().all(|gap| gap.cause != GapCause::Connection);
+                if has_all_writes || method.agent_compares_rows {
+                    self.writes_unacknowledged = Some(rows.unacknowledged.len() as u64);
+                }
             }
         }
     }

@@ -57,7 +57,7 @@ pub enum WriteOutcome {
     Unknown,
 }
 
-/// The rows that the client's table contains after the run, compared with the acknowledged rows.
+/// The rows that the client's table contains after the run, compared with the writes that the record has.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
 pub struct RowsFound {
     /// The number of rows in the table that this run wrote.

@@ -13,6 +13,7 @@ use super::{
     system::{are_alike, measures},
 };
 use netsplit_check::verdict::{RunResult, RunVerdict};
+use netsplit_history::FigureKind;
 use netsplit_history::Figures;
 use netsplit_protocol::events::Environment;
 
@@ -234,7 +235,10 @@ fn measures_of(runs: &BTreeMap<String, RunResult>) -> Vec<Measure> {
         measures.extend(application::MEASURES);
     }
     for measure in super::further::MEASURES {
-        if runs.values().any(|run| measure.figure_in(&run.figures).is_some()) {
+        let has_it = |run: &RunResult| measure.figure_in(&run.figures).is_some();
+        // Without a limit, only the slow runs have a latency. Their median would mislead.
+        let is_partial = measure.figure == Some(FigureKind::Latency) && !runs.values().all(has_it);
+        if runs.values().any(has_it) && !is_partial {
             measures.push(*measure);
         }
     }

@@ -196,9 +196,7 @@ impl Attempt<'_> {
     }
 
     fn tell_rows(&self, group: usize, kept: &Kept, copies: Vec<OfNode>, reading: Reading) {
-        let events = self.record_of(group);
-        let plans = events.iter().filter_map(Event::after::<ClientPlan>);
-        let clients: Vec<_> = plans.map(|plan| plan.name.clone()).collect();
+        let clients = client_names(&self.record_of(group));
         let leader = Some(kept.leader.as_str());
         let parts = kept.ids.iter().filter_map(|id| kept.run.parts(*id));
         let named = parts.filter_map(|(client, row)| Some((clients.get(client)?.as_str(), row)));
@@ -298,6 +296,13 @@ fn unless_stale(kept: Kept, events: &[Event]) -> Result<Kept, String> {
     }
 }
 
+/// Returns the clients in the order of their numbers in the ids. `app` writes also if the others could not be planned.
+fn client_names(events: &[Event]) -> Vec<String> {
+    let plans = events.iter().filter_map(Event::after::<ClientPlan>);
+    let names: Vec<_> = plans.map(|plan| plan.name.clone()).collect();
+    if names.is_empty() { vec![APP.to_owned()] } else { names }
+}
+
 /// Returns the row of `app` that an event acknowledges.
 fn acknowledged_row(event: &Event) -> Option<u64> {
     Some(event.write_by(APP).filter(|write| write.outcome == WriteOutcome::Acknowledged)?.id)
@@ -307,4 +312,16 @@ fn acknowledged_row(event: &Event) -> Option<u64> {
 fn first_missing(rows: &BTreeSet<u64>, run: RunNumber, ids: &[u64]) -> Option<u64> {
     let ids: BTreeSet<_> = ids.iter().collect();
     rows.iter().map(|row| run.id(0, *row)).find(|id| !ids.contains(id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use netsplit_stories::Story;
+
+    #[test]
+    fn the_first_client_is_app_also_without_plans() {
+        assert_eq!(client_names(&Story::healthy().events), [APP]);
+        assert_eq!(client_names(&Story::healthy().with_clients().events)[..2], [APP, "new-connections"]);
+    }
 }

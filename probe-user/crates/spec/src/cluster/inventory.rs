@@ -245,7 +245,7 @@ impl Inventory {
     #[must_use]
     pub fn as_seen_elsewhere(&self) -> Self {
         let controller = SshHost { user: None, host: "the-controller".to_owned(), port: None };
-        // An agent gets only its own clients, when they start. Their connection strings can have passwords.
+        // An agent gets the routes of its own clients when they start. Connection strings can have passwords.
         let mut seen = Self { clients: Vec::new(), scenario_clients: Vec::new(), ..self.clone() };
         for site in seen.sites.values_mut() {
             site.connect = None;

@@ -46,6 +46,7 @@ pub use problem::{Problem, Problems, Rejected, Reported, TextPosition};
 pub(crate) use reader::deserialize;
 pub use reader::read;
 pub use source::QuotedText;
+#[cfg(feature = "clap")]
 pub(crate) use syntax::with_quotes;
 pub use table::Table;
 pub(crate) use time::any_time_span;

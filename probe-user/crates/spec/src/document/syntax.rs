@@ -85,6 +85,7 @@ pub(super) fn problem(excerpt: &Excerpt<'_>, place: Span, said: &str) -> Problem
 }
 
 /// Returns an option's `KEY=VALUE` as TOML. A shell removes the quotes from `delay="100ms"`, and this puts them back.
+#[cfg(any(test, feature = "clap"))]
 pub(crate) fn with_quotes(field: &str) -> String {
     let is_bare =
         field.len() <= LONGEST_LINE && !is_toml(field) && field.contains('=') && !field.contains(['"', '\'']);

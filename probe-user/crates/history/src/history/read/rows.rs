@@ -89,8 +89,16 @@ pub fn rows_found_events(events: &[Event]) -> Vec<Event> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use netsplit_protocol::events::Source;
+    use netsplit_protocol::events::{GapCause, Source};
     use netsplit_stories::Story;
+
+    #[test]
+    fn a_write_that_went_with_a_connection_is_not_called_unacknowledged() {
+        let story = Story::healthy().with_clients().writing(0.0, 5.0).kept(9.0, |_, _| true);
+        let with_gap = story.clone().gap(2.0, Some(3.0), GapCause::Connection, &crate::app());
+        let counts = [story, with_gap].map(|story| crate::course(&story.events).writes_unacknowledged);
+        assert_eq!(counts, [Some(0), None]);
+    }
 
     #[test]
     fn rows_are_compared_with_the_acknowledgements() {

@@ -6,7 +6,6 @@ pub mod against;
 pub mod compare;
 pub mod crew;
 pub mod folder;
-mod harm_words;
 pub mod hunt;
 pub mod journal;
 #[cfg(any(test, feature = "made-up"))]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     sentence,
-    stored_harm::StoredHarm,
+    stored_harm::{self, StoredHuntHarm},
     system::{Hunted, hunted},
 };
 use netsplit_check::verdict::{Criterion, RunResult, StepDoes, figures::compare};
@@ -19,7 +19,8 @@ use netsplit_spec::{accept::TimeLimit, cluster::Inventory};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, JsonSchema, Serialize, Deserialize)]
 pub struct WorstHarm {
     /// The kind of harm.
-    #[serde(with = "StoredHarm")]
+    #[serde(with = "stored_harm")]
+    #[schemars(with = "StoredHuntHarm")]
     pub kind: Harm,
     /// How the harm happened, without the names of nodes.
     pub story: String,

@@ -12,7 +12,7 @@ use super::{
     harm::{kind_in_words, kind_of_find},
     journal::tried,
     scenario::FindFacts,
-    stored_harm::{self, StoredHarm},
+    stored_harm::{self, StoredHuntHarm},
     system::hunted,
 };
 use crate::migration::as_meant_by_hunt;
@@ -103,8 +103,11 @@ pub struct CutSummary {
     /// The number of runs with this cut that did harm.
     pub hurt: usize,
     /// The worst kind of harm in the runs with this cut. `null` if none did harm.
-    #[serde(with = "stored_harm::optional")]
-    #[schemars(with = "Option<StoredHarm>")]
+    #[serde(
+        serialize_with = "stored_harm::serialize_optional",
+        deserialize_with = "stored_harm::deserialize_optional"
+    )]
+    #[schemars(with = "Option<StoredHuntHarm>")]
     pub worst: Option<Harm>,
 }
 

@@ -1,81 +1,65 @@
 //! The words for harm in a hunt's journal and result.
 
-use std::borrow::Cow;
-
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::harm::kind_of_find;
-use crate::harm_words::{HarmWord, HarmWords};
 use netsplit_history::Harm;
 
-const WORDS: HarmWords<Harm> = HarmWords(&[
-    HarmWord {
-        harm: Harm::WrongData,
-        word: "lost-writes",
-        meaning: "Acknowledged writes were lost. Or writes are on only some nodes, are stored twice, or are stored although they failed.",
-    },
-    HarmWord {
-        harm: Harm::NoRecovery,
-        word: "not-healthy",
-        meaning: "The cluster did not become healthy again, although netsplit had undone everything.",
-    },
-    HarmWord {
-        harm: Harm::SplitBrain,
-        word: "split-brain",
-        meaning: "Two nodes were writable, or held a virtual address, at the same time.",
-    },
-    HarmWord {
-        harm: Harm::Outage,
-        word: "outage",
-        meaning: "Clients could not write for longer than is acceptable. Or they were served too badly for another limit, which the story names.",
-    },
-]);
+/// The kinds of harm, the worst first.
+#[derive(JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum StoredHuntHarm {
+    /// Acknowledged writes were lost. Or writes are on only some nodes, are stored twice, or are stored although they failed.
+    LostWrites,
+    /// The cluster did not become healthy again, although netsplit had undone everything.
+    NotHealthy,
+    /// Two nodes were writable, or held a virtual address, at the same time.
+    SplitBrain,
+    /// Clients could not write for longer than is acceptable. Or they were served too badly for another limit, which the story names.
+    Outage,
+}
 
-/// Stores a field of the type [`Harm`], by `#[serde(with = "StoredHarm")]`.
-pub(super) struct StoredHarm;
-
-impl StoredHarm {
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-    pub(super) fn serialize<S: Serializer>(harm: &Harm, serializer: S) -> Result<S::Ok, S::Error> {
-        WORDS.write(kind_of_find(*harm), serializer)
+impl StoredHuntHarm {
+    fn store(harm: Harm) -> Self {
+        match harm {
+            Harm::WrongData => Self::LostWrites,
+            Harm::NoRecovery => Self::NotHealthy,
+            Harm::SplitBrain => Self::SplitBrain,
+            Harm::Outage | Harm::PartialOutage | Harm::Unreplicated | Harm::StaleReads => Self::Outage,
+        }
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Harm, D::Error> {
-        WORDS.read(deserializer)
+    fn load(self) -> Harm {
+        match self {
+            Self::LostWrites => Harm::WrongData,
+            Self::NotHealthy => Harm::NoRecovery,
+            Self::SplitBrain => Harm::SplitBrain,
+            Self::Outage => Harm::Outage,
+        }
     }
 }
 
-impl JsonSchema for StoredHarm {
-    fn schema_name() -> Cow<'static, str> {
-        "HarmKind".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        WORDS.schema("The kinds of harm, the worst first.")
-    }
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+pub(super) fn serialize<S: Serializer>(harm: &Harm, serializer: S) -> Result<S::Ok, S::Error> {
+    StoredHuntHarm::store(*harm).serialize(serializer)
 }
 
-/// Stores a field of the type `Option<Harm>`.
-pub(super) mod optional {
-    use super::{Deserialize, Deserializer, Harm, Serialize, Serializer, StoredHarm};
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Harm, D::Error> {
+    StoredHuntHarm::deserialize(deserializer).map(StoredHuntHarm::load)
+}
 
-    #[derive(Serialize, Deserialize)]
-    struct PresentHarm(#[serde(with = "StoredHarm")] Harm);
+#[expect(clippy::ref_option, clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+pub(super) fn serialize_optional<S: Serializer>(
+    harm: &Option<Harm>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    harm.map(StoredHuntHarm::store).serialize(serializer)
+}
 
-    #[expect(clippy::ref_option, clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-    pub(in crate::hunt) fn serialize<S: Serializer>(
-        harm: &Option<Harm>,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        harm.map(PresentHarm).serialize(serializer)
-    }
-
-    pub(in crate::hunt) fn deserialize<'de, D: Deserializer<'de>>(
-        deserializer: D,
-    ) -> Result<Option<Harm>, D::Error> {
-        Ok(Option::deserialize(deserializer)?.map(|PresentHarm(harm)| harm))
-    }
+pub(super) fn deserialize_optional<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Harm>, D::Error> {
+    Ok(Option::deserialize(deserializer)?.map(StoredHuntHarm::load))
 }
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
 //! The harm of a cut, and its words in a map's journal and result.
 
-use std::{borrow::Cow, cmp::Ordering};
+use std::cmp::Ordering;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
-use crate::harm_words::{HarmWord, HarmWords};
 use netsplit_history::Harm;
 
 /// A harm that a cut did. The worst comes first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, JsonSchema, Serialize, Deserialize)]
+#[serde(from = "StoredMapHarm", into = "StoredMapHarm")]
 pub struct CutHarm {
     kind: Harm,
     /// Whether it is an outage that lasted until the cut ended.
@@ -46,64 +46,52 @@ impl PartialOrd for CutHarm {
     }
 }
 
-const WORDS: HarmWords<CutHarm> = HarmWords(&[
-    HarmWord {
-        harm: CutHarm::new(Harm::WrongData),
-        word: "lost-writes",
-        meaning: "Acknowledged writes of any client were lost. Or writes are on only some nodes, or broke `stored_twice` or `failed_but_stored`.",
-    },
-    HarmWord {
-        harm: CutHarm::new(Harm::NoRecovery),
-        word: "no-recovery",
-        meaning: "The cluster did not become healthy after the cut.",
-    },
-    HarmWord {
-        harm: CutHarm::new(Harm::SplitBrain),
-        word: "split-brain",
-        meaning: "Two nodes were writable, or held a virtual address, at the same time.",
-    },
-    HarmWord {
-        harm: CutHarm::OUTAGE_UNTIL_HEALED,
-        word: "outage-until-healed",
-        meaning: "Clients could not write for longer than is acceptable, and that lasted until the cut ended.",
-    },
-    HarmWord {
-        harm: CutHarm::new(Harm::Outage),
-        word: "long-outage",
-        meaning: "Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it. Or they lost \
-                  the cluster again and again, or their writes broke `latency`.",
-    },
-    HarmWord {
-        harm: CutHarm::new(Harm::PartialOutage),
-        word: "stranded",
-        meaning: "One place could not write while another one could.",
-    },
-    HarmWord {
-        harm: CutHarm::new(Harm::StaleReads),
-        word: "stale-reads",
-        meaning: "The standbys broke a limit: reads were too old or had no answer, or writes reached no standby.",
-    },
-]);
+/// The kinds of harm, the worst first. All verbs have this order.
+#[derive(JsonSchema, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum StoredMapHarm {
+    /// Acknowledged writes of any client were lost. Or writes are on only some nodes, or broke `stored_twice` or `failed_but_stored`.
+    LostWrites,
+    /// The cluster did not become healthy after the cut.
+    NoRecovery,
+    /// Two nodes were writable, or held a virtual address, at the same time.
+    SplitBrain,
+    /// Clients could not write for longer than is acceptable, and that lasted until the cut ended.
+    OutageUntilHealed,
+    /// Clients could not write for longer than is acceptable, and that ended before the cut did, or began after it. Or they lost
+    /// the cluster again and again, or their writes broke `latency`.
+    LongOutage,
+    /// One place could not write while another one could.
+    Stranded,
+    /// The standbys broke a limit: reads were too old or had no answer, or writes reached no standby.
+    StaleReads,
+}
 
-impl Serialize for CutHarm {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        WORDS.write(*self, serializer)
+impl From<CutHarm> for StoredMapHarm {
+    fn from(harm: CutHarm) -> Self {
+        match harm.kind {
+            Harm::WrongData => Self::LostWrites,
+            Harm::NoRecovery => Self::NoRecovery,
+            Harm::SplitBrain => Self::SplitBrain,
+            Harm::Outage if harm.is_until_healed => Self::OutageUntilHealed,
+            Harm::Outage => Self::LongOutage,
+            Harm::PartialOutage => Self::Stranded,
+            Harm::Unreplicated | Harm::StaleReads => Self::StaleReads,
+        }
     }
 }
 
-impl<'de> Deserialize<'de> for CutHarm {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        WORDS.read(deserializer)
-    }
-}
-
-impl JsonSchema for CutHarm {
-    fn schema_name() -> Cow<'static, str> {
-        "MapHarm".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        WORDS.schema("The kinds of harm, the worst first. All verbs have this order.")
+impl From<StoredMapHarm> for CutHarm {
+    fn from(stored: StoredMapHarm) -> Self {
+        match stored {
+            StoredMapHarm::LostWrites => Self::new(Harm::WrongData),
+            StoredMapHarm::NoRecovery => Self::new(Harm::NoRecovery),
+            StoredMapHarm::SplitBrain => Self::new(Harm::SplitBrain),
+            StoredMapHarm::OutageUntilHealed => Self::OUTAGE_UNTIL_HEALED,
+            StoredMapHarm::LongOutage => Self::new(Harm::Outage),
+            StoredMapHarm::Stranded => Self::new(Harm::PartialOutage),
+            StoredMapHarm::StaleReads => Self::new(Harm::StaleReads),
+        }
     }
 }
 
@@ -118,7 +106,7 @@ mod tests {
         use Harm::{NoRecovery, Outage, PartialOutage, SplitBrain, StaleReads, Unreplicated, WrongData};
         let all = [WrongData, NoRecovery, SplitBrain, Outage, PartialOutage, Unreplicated, StaleReads];
         assert!(all.is_sorted() && all.map(CutHarm::new).is_sorted());
-        assert!(WORDS.0.is_sorted_by_key(|row| row.harm));
+        assert!(CutHarm::OUTAGE_UNTIL_HEALED < CutHarm::new(Outage));
         for harm in all.map(CutHarm::new).into_iter().chain([CutHarm::OUTAGE_UNTIL_HEALED]) {
             assert_eq!(from_value::<CutHarm>(to_value(harm).unwrap()).unwrap(), harm);
         }

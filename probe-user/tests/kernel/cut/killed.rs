@@ -200,7 +200,9 @@ fn a_revert_that_cannot_read_one_node_of_its_cut_is_unknown() {
                     std::fs::remove_file(pins_of(&pair.peer_target()).join("JOURNAL")).unwrap();
                 } else {
                     let set = format!("inet netsplit journal_{id}");
-                    run_line(&format!("ip netns exec {} nft delete element {set} {{ 0 }}", pair.peer));
+                    let damage = if is_by_places { format!("delete element {set} {{ 0 }}") } else { format!("flush set {set}") };
+                    run_line(&format!("ip netns exec {} nft {damage}", pair.peer));
+                    assert_eq!(netsplit(&["status", "--on", &pair.peer_target().to_string()]).code, Some(3));
                 }
                 let places = format!("{},{}", pair.node_target(), pair.peer_target());
                 let words =

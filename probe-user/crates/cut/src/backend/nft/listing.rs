@@ -32,7 +32,7 @@ pub(super) struct Known {
     pub(super) counters: Names,
     /// The rules that call the chains of the cuts.
     pub(super) calls: Vec<Rule<'static>>,
-    /// The number of cuts whose journal cannot be read, because another version of netsplit wrote it.
+    /// The number of cuts whose journal cannot be read, because it is damaged, or another version of netsplit wrote it.
     pub(super) unreadable: usize,
 }
 
@@ -52,9 +52,6 @@ impl Known {
     }
 
     fn add_journal(&mut self, set: &str, pieces: Vec<(u32, String)>) {
-        if pieces.is_empty() {
-            return;
-        }
         match NftCutRecord::read(pieces) {
             Ok(record) => self.records.push(record),
             Err(error) => {
@@ -152,8 +149,7 @@ pub(crate) fn journals() -> Result<Vec<crate::backend::datapath::CutRecord>, Nft
 /// Returns whether the journal of a cut cannot be read. Starts no nft.
 pub(super) fn has_unreadable_journal() -> Result<bool, NftError> {
     for (family, set) in netlink::names(SETS)?.iter().filter(|(_, name)| name.starts_with(JOURNAL)) {
-        let pieces = pieces_of(family, set)?;
-        if !pieces.is_empty() && NftCutRecord::read(pieces).is_err() {
+        if pieces_of(family, set)?.is_some_and(|pieces| NftCutRecord::read(pieces).is_err()) {
             return Ok(true);
         }
     }
@@ -162,14 +158,21 @@ pub(super) fn has_unreadable_journal() -> Result<bool, NftError> {
 
 fn with_journals(mut known: Known) -> Result<Known, NftError> {
     for (family, set) in known.sets.clone().iter().filter(|(_, name)| name.starts_with(JOURNAL)) {
-        known.add_journal(set, pieces_of(family, set)?);
+        if let Some(pieces) = pieces_of(family, set)? {
+            known.add_journal(set, pieces);
+        }
     }
     Ok(known)
 }
 
-fn pieces_of(family: &str, set: &str) -> Result<Vec<(u32, String)>, NftError> {
-    let elements = netlink::elements(family, set)?.into_iter();
-    Ok(elements.filter_map(|it| Some((u32::from_ne_bytes(*it.key.first_chunk()?), it.comment?))).collect())
+/// Returns `None` if the journal has just been removed. An empty one is damaged, and its cut may be in force.
+fn pieces_of(family: &str, set: &str) -> Result<Option<Vec<(u32, String)>>, NftError> {
+    let elements = netlink::elements(family, set)?;
+    if elements.is_empty() && !netlink::names(SETS)?.contains(&(family.to_owned(), set.to_owned())) {
+        return Ok(None);
+    }
+    let pieces = elements.into_iter().filter_map(|it| Some((u32::from_ne_bytes(*it.key.first_chunk()?), it.comment?)));
+    Ok(Some(pieces.collect()))
 }
 
 fn read_by_nft() -> Result<Known, NftError> {

@@ -200,7 +200,11 @@ fn a_revert_that_cannot_read_one_node_of_its_cut_is_unknown() {
                     std::fs::remove_file(pins_of(&pair.peer_target()).join("JOURNAL")).unwrap();
                 } else {
                     let set = format!("inet netsplit journal_{id}");
-                    let damage = if is_by_places { format!("delete element {set} {{ 0 }}") } else { format!("flush set {set}") };
+                    let damage = if is_by_places {
+                        format!("delete element {set} {{ 0 }}")
+                    } else {
+                        format!("flush set {set}")
+                    };
                     run_line(&format!("ip netns exec {} nft {damage}", pair.peer));
                     assert_eq!(netsplit(&["status", "--on", &pair.peer_target().to_string()]).code, Some(3));
                 }

@@ -54,7 +54,8 @@ impl WorstSession {
             for session in [Session::Kept, Session::New] {
                 let lengths = stops(client, session, history.start(zero));
                 worst.count = worst.count.max(lengths.len());
-                worst.seconds = worst.seconds.max(lengths.iter().sum());
+                // `sum` gives -0 without an outage.
+                worst.seconds = worst.seconds.max(lengths.iter().fold(0.0, |sum, length| sum + length));
             }
         }
         worst

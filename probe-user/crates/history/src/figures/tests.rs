@@ -131,6 +131,14 @@ fn the_figures_name_no_product() {
 }
 
 #[test]
+fn no_outage_is_a_positive_zero() {
+    let accept =
+        Accept { total_outage: Some(TimeLimit::AtMost(Duration::from_secs(9))), ..Accept::default() };
+    let (figures, _) = judged(&Story::healthy().writing(-8.0, 9.0).applied(0.0, "pg1"), &accept);
+    assert_eq!(serde_json::to_string(&figures.total_outage.unwrap().value).unwrap(), "0.0");
+}
+
+#[test]
 fn a_result_from_a_file_has_the_same_reason_for_its_bound() {
     let cut = || Story::healthy().writing(-8.0, 0.1).applied(0.0, "pg1").hit(1.0, "pg1", 0.2, 9);
     let hanging = || cut().write(2.2, 2.0, "unknown").write(20.0, 2.0, "failed");

@@ -86,7 +86,8 @@ macro_rules! stored_kinds {
             $($(#[$doc])+ $kind(Box<Change<$payload>>),)+
             /// A write of the client `app` ended. `node` is the node that acknowledged it.
             Write(Change<stored::UnnamedWrite>),
-            /// A write of another client ended. `node` is the node that acknowledged it.
+            /// A write of another client ended. `node` is the node that acknowledged it. With commands, the client beside a follower records its
+            /// refused writes only after it has had one acknowledged.
             ClientWrite(Change<stored::NamedWrite>),
             #[schemars(skip)]
             Method(Box<Change<RunMethod>>),

@@ -51,6 +51,7 @@ fn plan(comparison: &Comparison) -> Vec<Block> {
         .map(|factor| format!("{} ({})", factor.key, factor.levels.join(", ")))
         .collect();
     let labs = match comparison.labs {
+        1 if comparison.environments.len() > 1 => "one cluster at a time".to_owned(),
         1 => "one cluster".to_owned(),
         many => format!("{many} labs side by side"),
     };

@@ -66,6 +66,11 @@ const QUESTIONS: &[Question] = &[
         words: "lost by all clients, also those on the nodes themselves:",
         none: "no other client lost one",
     },
+    Question { measure: "diverged", words: "writes on only some nodes:", none: "" },
+    Question { measure: "stored_twice", words: "writes stored twice:", none: "" },
+    Question { measure: "failed_but_stored", words: "failed writes stored:", none: "" },
+    Question { measure: "lost_slots", words: "logical slots lost:", none: "" },
+    Question { measure: "two_holders", words: "two machines held an address for", none: "" },
 ];
 
 /// Says whether the leader survived, and how many measures differ.
@@ -123,6 +128,16 @@ fn answer<'s>(question: &Question, table: &MedianTable<'s>) -> Option<String> {
             Some("the application never worked again".to_owned())
         }
         _ if question.none.is_empty() => None,
+        _ if spreads.len() < table.cells.len() && is_open_in_a_run(question, table) => {
+            let (known, unknown): (Vec<&&Combination>, Vec<_>) =
+                table.cells.iter().partition(|cell| cell.spreads.contains_key(question.measure));
+            let [known, unknown] =
+                [known, unknown].map(|cells| in_a_row(cells.iter().map(|cell| cell.level()), "and"));
+            Some(format!(
+                "{} with {known}, as far as it was seen, and that is unknown with {unknown}",
+                question.none
+            ))
+        }
         // Clients on the nodes can lose writes, too. "None was lost" would hide them.
         _ if question.measure == "writes_lost" && table.row("lost_anywhere").is_some() => {
             let seen = if is_open_in_a_run(question, table) { ", as far as it was seen" } else { "" };
@@ -188,11 +203,9 @@ mod tests {
     /// Returns the text for the first table of a comparison in which every run of a level has this reading.
     fn sentence(measure: &str, readings: &[Reading]) -> String {
         let mut comparison: Comparison = sample();
-        comparison.measures.push(Named {
-            name: "application_outage".to_owned(),
-            title: String::new(),
-            unit: Unit::Seconds,
-        });
+        for (name, unit) in [("application_outage", Unit::Seconds), ("diverged", Unit::Count)] {
+            comparison.measures.push(Named { name: name.to_owned(), title: String::new(), unit });
+        }
         comparison.measures.retain(|Named { name, .. }| name == measure);
         for (cell, reading) in comparison.cells.iter_mut().zip(readings.iter().flat_map(|one| [one, one])) {
             cell.spreads.clear();
@@ -231,6 +244,16 @@ mod tests {
                 "writes_lost",
                 [Number(0.0), Number(3.0), Number(0.0)],
                 "Acknowledged writes lost: 0 with drop and reset, 3 with reject",
+            ),
+            (
+                "lost_anywhere",
+                [Number(0.0), Number(0.0), Nothing],
+                "No other client lost one with drop and reject, as far as it was seen, and that is unknown with reset",
+            ),
+            (
+                "diverged",
+                [Number(0.0), Number(32.0), Number(0.0)],
+                "Writes on only some nodes: 0 with drop and reset, 32 with reject",
             ),
             ("session_hung", [Nothing; 3], ""),
             ("unreplicated", [Number(0.0); 3], ""),

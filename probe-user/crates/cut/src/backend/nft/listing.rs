@@ -171,7 +171,8 @@ fn pieces_of(family: &str, set: &str) -> Result<Option<Vec<(u32, String)>>, NftE
     if elements.is_empty() && !netlink::names(SETS)?.contains(&(family.to_owned(), set.to_owned())) {
         return Ok(None);
     }
-    let pieces = elements.into_iter().filter_map(|it| Some((u32::from_ne_bytes(*it.key.first_chunk()?), it.comment?)));
+    let pieces =
+        elements.into_iter().filter_map(|it| Some((u32::from_ne_bytes(*it.key.first_chunk()?), it.comment?)));
     Ok(Some(pieces.collect()))
 }
 

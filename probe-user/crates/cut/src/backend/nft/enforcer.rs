@@ -134,7 +134,8 @@ fn is_half_made(record: &NftCutRecord) -> bool {
     let Some(last) = record.last else { return false };
     let file = namespace_files().into_iter().find(|file| namespace_id(file) == Some(last));
     let there = file.and_then(|file| inside(&file, table::read).ok().flatten());
-    there.is_some_and(|there| !there.records.iter().any(|it| it.cut.id == record.cut.id))
+    // A journal that cannot be read also shows that the node has the cut.
+    there.is_some_and(|there| !there.has_journal(&record.cut.id))
 }
 
 /// Removes the incomplete cuts of killed applies from the calling thread's namespace, and returns what is there
@@ -485,7 +486,7 @@ impl CutNamespace for NftNamespace {
     fn holds(&self, id: &CutId) -> Result<Option<Held>, CutError> {
         let known = inside(&self.file, || read_if_here(id))?.unwrap_or_default();
         let Some(record) = known.records.iter().find(|record| record.cut.id == *id) else {
-            if known.sets.iter().any(|(_, name)| *name == script::journal(id)) {
+            if known.has_journal(id) {
                 known.whole().map_err(at(&target_of(&self.file)))?;
             }
             return Ok(None);

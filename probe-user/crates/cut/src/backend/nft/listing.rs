@@ -14,10 +14,11 @@ use super::{
     netlink::{self, OBJECTS, SETS, families},
     record::NftCutRecord,
     removal,
-    script::{JOURNAL, TABLE},
+    script::{JOURNAL, TABLE, journal},
     table::nft,
 };
 use netsplit_base::errors::in_a_line;
+use netsplit_protocol::cut::CutId;
 
 /// Objects by family and name.
 pub(super) type Names = BTreeSet<(String, String)>;
@@ -40,6 +41,10 @@ impl Known {
     /// Returns an error if some cuts cannot be read, because a change would damage them.
     pub(super) fn whole(self) -> Result<Self, NftError> {
         if self.unreadable == 0 { Ok(self) } else { Err(NftError::OtherVersion) }
+    }
+
+    pub(super) fn has_journal(&self, id: &CutId) -> bool {
+        self.sets.iter().any(|(_, name)| *name == journal(id))
     }
 
     fn add_listed_journal(&mut self, set: &Set<'_>) {

@@ -29,7 +29,7 @@ impl StoredHuntHarm {
         }
     }
 
-    fn load(self) -> Harm {
+    fn into_harm(self) -> Harm {
         match self {
             Self::LostWrites => Harm::WrongData,
             Self::NotHealthy => Harm::NoRecovery,
@@ -45,7 +45,7 @@ pub(super) fn serialize<S: Serializer>(harm: &Harm, serializer: S) -> Result<S::
 }
 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Harm, D::Error> {
-    StoredHuntHarm::deserialize(deserializer).map(StoredHuntHarm::load)
+    StoredHuntHarm::deserialize(deserializer).map(StoredHuntHarm::into_harm)
 }
 
 #[expect(clippy::ref_option, clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -59,7 +59,7 @@ pub(super) fn serialize_optional<S: Serializer>(
 pub(super) fn deserialize_optional<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<Harm>, D::Error> {
-    Ok(Option::deserialize(deserializer)?.map(StoredHuntHarm::load))
+    Ok(Option::deserialize(deserializer)?.map(StoredHuntHarm::into_harm))
 }
 
 #[cfg(test)]

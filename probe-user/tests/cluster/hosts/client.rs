@@ -79,7 +79,7 @@ impl PolledRows {
         let (last, failover) = (self.rows[last_lost], pause_after(last_lost));
         let acknowledged = |from: BootInstant, to: BootInstant| {
             let is_acknowledged = |write: &ClientWrite| write.outcome == WriteOutcome::Acknowledged;
-            let writes = events.iter().filter(|event| event.after().is_some_and(is_acknowledged));
+            let writes = events.iter().filter(|event| event.write_by("app").is_some_and(is_acknowledged));
             writes.filter(|event| from < event.boot_ns && event.boot_ns < to).count()
         };
         let at_least = acknowledged(missing.acknowledged, last.began);

@@ -13,7 +13,7 @@ use crate::error::HostCannot;
 use netsplit_agent::Local;
 use netsplit_base::{errors::in_a_line, threads::at_once};
 use netsplit_fleet::{Fleet, FleetMember, kubernetes};
-use netsplit_host::{ServiceManager, Systemd};
+use netsplit_host::{ServiceManager, Systemd, isolation::is_isolated};
 use netsplit_lab::{LabName, LabServices};
 use netsplit_protocol::{
     agent::{
@@ -23,6 +23,7 @@ use netsplit_protocol::{
     events::EventSink,
 };
 use netsplit_run::runner::{Connect, Logs};
+use netsplit_sandbox::SandboxClient;
 use netsplit_spec::{
     application::Application,
     clients::DeclaredClient,
@@ -229,9 +230,12 @@ pub(crate) fn located(cluster: &Inventory) -> miette::Result<Inventory> {
     kubernetes::locate(cluster, NEW_POD).map_err(refused)
 }
 
-/// Returns the agent of this machine, for commands that cut and do not watch.
+/// Returns the agent of this machine, for commands that cut and do not watch. In a sandbox, its process is that agent.
 pub(crate) fn this_machine() -> Box<dyn Agent> {
-    Box::new(Local::without_cluster(EventSink::discard()))
+    match SandboxClient::of_this_process().filter(|_| !is_isolated()) {
+        Some(sandbox) => Box::new(sandbox),
+        None => Box::new(Local::without_cluster(EventSink::discard())),
+    }
 }
 
 /// Refuses a node on this machine whose address is not there. The agents of other hosts do so when they are connected.

@@ -16,7 +16,7 @@ const VERBS_WITH_PODS: [&str; 14] = [
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Test a cluster", &["run", "paths", "map", "compare", "hunt", "tune"]),
     ("Cut by hand", &["apply", "status", "revert"]),
-    ("Test a client", &["client"]),
+    ("Test your own programs", &["sandbox", "node", "client"]),
     ("Look", &["watch", "report", "explain", "check"]),
     ("Set up", &["discover", "doctor", "lab", "examples", "schema", "man", "completions"]),
 ];

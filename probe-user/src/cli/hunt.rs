@@ -5,13 +5,10 @@ use std::{
     time::Duration,
 };
 
-use miette::IntoDiagnostic;
-
 use super::run::refuse_taken;
 use super::{
     ExitCode,
     apply::span,
-    interrupt::Interrupt,
     output::{Format, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, applications, directory, refuse_loss_of_slots_by_search, reserve},
 };
@@ -73,7 +70,7 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     refuse_taken(args.out.as_deref(), ResultKind::Hunt)?;
-    let interrupt = Interrupt::catch().into_diagnostic()?;
+    let interrupt = args.cluster.begin()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("hunt", Some(args.labs), args.backend, &stop)?;
     let (cluster, is_lab) = (args.cluster.planned()?, labs[0].is_lab());

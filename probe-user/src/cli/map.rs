@@ -8,14 +8,11 @@ use std::{
     time::Duration,
 };
 
-use miette::IntoDiagnostic;
-
 use super::run::refuse_taken;
 use super::{
     ExitCode,
     apply::span,
     hunt::check_may_destroy,
-    interrupt::Interrupt,
     output::{Format, say, say_reports, width},
     run::{ProgressOutput, RunClusterArgs, applications, directory, refuse_loss_of_slots_by_search, reserve},
 };
@@ -120,7 +117,7 @@ impl From<TierName> for Tier {
 pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     let out = if args.list { None } else { args.out.as_deref() };
     refuse_taken(out, ResultKind::Map)?;
-    let interrupt = Interrupt::catch().into_diagnostic()?;
+    let interrupt = args.cluster.begin()?;
     let stop = || interrupt.came();
     let processors = u32::try_from(thread::available_parallelism().map_or(1, NonZero::get)).unwrap_or(1);
     let cluster = args.cluster.planned()?;

@@ -24,6 +24,7 @@ mod log;
 mod logs;
 mod man;
 mod map;
+mod node;
 mod output;
 mod paths;
 mod planned;
@@ -32,6 +33,7 @@ mod protect;
 mod report;
 mod revert;
 mod run;
+mod sandbox;
 mod schema;
 mod status;
 mod tune;
@@ -98,6 +100,8 @@ enum Verb {
     Apply(Box<apply::Args>),
     Status(status::Args),
     Revert(revert::Args),
+    Sandbox(sandbox::Args),
+    Node(node::Args),
     Client(client::Args),
     Watch(watch::Args),
     Report(report::Args),
@@ -148,6 +152,8 @@ impl Cli {
             Verb::ClientCase => {
                 Ok(crate::client::inside::serve().map_or(ExitCode::HostCannot, |()| ExitCode::Success))
             }
+            Verb::Sandbox(args) => sandbox::run(&args),
+            Verb::Node(args) => node::run(&args),
             Verb::Check(args) => check::run(&args),
             Verb::Explain(args) => explain::run(&args),
             Verb::Apply(args) => apply::run(&args),

@@ -7,6 +7,7 @@ use comfy_table::Row;
 use super::{
     cluster::{ClusterArgs, report},
     output::say,
+    sandbox,
 };
 use crate::agents::{Asker, located, look_up_in_passing, refused, roles_of};
 use netsplit_lab::LabError;
@@ -63,6 +64,9 @@ impl PolicyArgs {
     }
 
     fn written_inventory(&self, policy: &Policy) -> miette::Result<Option<Inventory>> {
+        if let Some(file) = netsplit_sandbox::inventory_file().filter(|_| !self.cluster.is_named()) {
+            return sandbox::inventory(&file, policy);
+        }
         if !policy.needs_cluster() && !self.cluster.is_named() {
             return Ok(None);
         }
@@ -154,10 +158,7 @@ impl PolicyArgs {
 
 /// Returns the rules of each cut in force on each node. A packet meets them before those of a new cut.
 pub(super) fn in_force(cuts: &[CutStatus]) -> Vec<NodePlan> {
-    let rules = |cut: &CutStatus| cut.rules.iter().map(|part| part.rule.clone()).collect();
-    let cuts = cuts.iter().filter(|cut| !cut.expired);
-    cuts.map(|cut| NodePlan { node: cut.node.clone(), target: cut.target.clone(), rules: rules(cut) })
-        .collect()
+    cuts.iter().filter(|cut| !cut.expired).map(CutStatus::planned).collect()
 }
 
 /// Returns a plan as a table of at most `width` columns, without a newline at its end.
@@ -246,7 +247,7 @@ mod tests {
             ("netsplit policy.toml --ports 5432", false),
             ("netsplit --action vanish", false),
             ("netsplit --topology edge a b --action drop", true),
-            ("netsplit --topology edge a b --topology edge b c", false),
+            ("netsplit --topology edge a b --topology edge b c", true),
             ("netsplit --topology edge a b --peers c", false),
             ("netsplit --topology edge a b --on ssh:a", false),
             ("netsplit policy.toml --topology ring", false),
@@ -320,6 +321,16 @@ mod tests {
             let policy = argued(&format!("--topology ring {options}")).expect(options);
             assert_eq!(policy.topologies, of_file(&format!("kind = 'ring'; {keys}")), "{options}");
         }
+    }
+
+    #[test]
+    fn repeated_topologies_are_those_of_a_file() {
+        let policy =
+            argued("--topology edge a b --action reject --topology one-way b c,d").expect("a policy");
+        let file = "topology = [{ kind = 'edge', between = ['a', 'b'], action = 'reject' },
+            { kind = 'one-way', from = ['b'], to = ['c', 'd'], action = 'reject' }]";
+        assert_eq!(policy.topologies, parse("x", file).expect("a good file").topologies);
+        assert_eq!(policy.description, "--topology edge a b --topology one-way b c,d --action reject");
     }
 
     #[test]

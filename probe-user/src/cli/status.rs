@@ -15,6 +15,7 @@ use super::{
     hidden::{addresses_of, hidden_sentences, is_machine_of, places_of},
     output::{print, print_json, say, width},
     revert::about_other_hosts,
+    sandbox::say_unreachable_servers,
 };
 use crate::{
     agents::{ask_hosts, cuts_on, is_in},
@@ -45,6 +46,8 @@ use netsplit_spec::{
 /// A rule is hidden if other cuts decide all its packets first. The exit code is 3 if a host does not answer, or if a cut cannot be read.
 ///
 /// With `-v`, also lists who was hit: the packets of each peer and port, the busiest first.
+///
+/// In a sandbox, it also names each server that the other nodes do not reach.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   netsplit status
@@ -191,6 +194,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
             ))?;
         }
     }
+    say_unreachable_servers()?;
     outcome(failed)?;
     Ok(ExitCode::of_findings(is_incomplete.then_some(Consequence::Unknown)))
 }

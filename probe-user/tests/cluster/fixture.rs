@@ -64,7 +64,7 @@ impl Name {
 
     /// Returns the labs of this name that have a folder: the lab itself, and those of `--labs` and `--vary`.
     pub(crate) fn labs(&self) -> Vec<LabName> {
-        let folders = fs::read_dir(Layout::LABS).into_iter().flatten().flatten();
+        let folders = fs::read_dir(Layout::labs()).into_iter().flatten().flatten();
         let labs = folders.filter_map(|folder| folder.file_name().to_str()?.parse().ok());
         labs.filter(|lab: &LabName| format!("{lab}-").starts_with(&format!("{}-", self.0))).collect()
     }

@@ -376,6 +376,7 @@ pub fn request(target: Target, rules: Vec<PlannedRule>) -> CutRequest {
         cut_own_session: false,
         protect: Vec::new(),
         edges: Vec::new(),
+        replaces: None,
     }
 }
 

@@ -82,6 +82,7 @@ pub fn decide(
             cut_own_session: true,
             protect: Vec::new(),
             edges: Vec::new(),
+            replaces: None,
         };
         let cut = cut::apply(&request)?;
         let id = cut.id.clone();

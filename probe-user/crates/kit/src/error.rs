@@ -21,12 +21,7 @@ impl Error {
 
     /// Lists each mistake of a file with its line.
     pub(crate) fn of_file(file: &Rejected) -> Self {
-        let lines = file.problems().iter().map(|problem| {
-            let line = problem.position().map_or_default(|at| format!(", line {}", at.line));
-            let fix = problem.fix().map_or_default(|fix| format!("; {fix}"));
-            format!("{}{line}: {}{fix}", file.name(), problem.message())
-        });
-        Self(lines.collect::<Vec<_>>().join("\n"))
+        Self(file.in_lines())
     }
 }
 

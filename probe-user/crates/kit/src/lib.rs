@@ -18,7 +18,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # What a test needs
+//! To partition several programs on 127.0.0.1, without root, use a [`Sandbox`].
+//!
+//! # What a policy needs
 //!
 //! - **Linux, and root.** Without root, install `nft`, and give the test a network of its own:
 //!   `unshare -rn sh -c 'ip link set lo up && cargo test'`.
@@ -37,9 +39,11 @@ mod error;
 mod policy;
 #[cfg(feature = "runs")]
 mod run;
+mod sandbox;
 
 pub use cut::Cut;
 pub use error::Error;
 pub use policy::Policy;
 #[cfg(feature = "runs")]
 pub use run::{Figure, Run};
+pub use sandbox::Sandbox;

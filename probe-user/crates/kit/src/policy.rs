@@ -131,6 +131,7 @@ impl Policy {
             protect: Protected::from_environment()
                 .map_err(|why| Error(format!("{}: {why}", Protected::VARIABLE)))?,
             edges: Vec::new(),
+            replaces: None,
         })
     }
 }

@@ -9,7 +9,7 @@ use std::{
 
 use super::{
     Lab, LabError, LabProgress, Layout, Options, StartupStage, files,
-    lifecycle::{Presence, presence},
+    lifecycle::{Presence, check_rights, presence},
     patroni::{self, servers::Servers},
     remove, system,
 };
@@ -32,9 +32,7 @@ impl Lab {
     /// `listener` gets the progress several times a second. If it returns [`ControlFlow::Break`], the attempt ends
     /// ([`LabError::Interrupted`]).
     pub fn up(options: &Options, listener: Listener<'_>) -> Result<Self, LabError> {
-        if !rustix::process::geteuid().is_root() {
-            return Err(LabError::NotRoot);
-        }
+        check_rights()?;
         let progress = Progress { listener, started: Instant::now() };
         options.check()?;
         if let Some(system) = &options.system {

@@ -18,7 +18,7 @@ const LAB_FOLDER_MODE: u32 = 0o711;
 
 /// Creates the lab's own folder. Returns `false` if it exists already.
 pub(crate) fn make_lab_folder(layout: &Layout) -> Result<bool, LabError> {
-    make_public_folder(Path::new(Layout::LABS))?;
+    make_public_folder(Layout::labs())?;
     make_folder_of_root(&layout.root(), LAB_FOLDER_MODE)
 }
 

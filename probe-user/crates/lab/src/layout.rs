@@ -1,15 +1,18 @@
 //! The paths of a lab's folders and files, and the names of its namespaces.
 
 use std::{
+    env,
     ffi::OsString,
     fmt,
-    hash::{DefaultHasher, Hash, Hasher},
+    hash::{BuildHasher, DefaultHasher, Hash, Hasher, RandomState},
     net::Ipv4Addr,
     path::{Path, PathBuf},
     str::FromStr,
+    sync::LazyLock,
 };
 
 use crate::network;
+use netsplit_host::isolation::is_isolated;
 use netsplit_setup::find::program;
 use netsplit_spec::cluster::{
     Inventory, Target,
@@ -88,11 +91,13 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// The folder that holds every lab's state.
-    pub const LABS: &'static str = "/var/lib/netsplit/lab";
-
     /// The folder that holds a virtual environment for each version of Patroni.
     pub const PATRONIS: &'static str = netsplit_setup::patroni::FOLDER;
+
+    /// Returns the folder that holds every lab's state. Without root, it is in memory, and ends with the command.
+    pub fn labs() -> &'static Path {
+        Path::new(if is_isolated() { "/run/netsplit-lab" } else { "/var/lib/netsplit/lab" })
+    }
 
     pub fn of(name: &LabName) -> Self {
         Self { name: name.clone() }
@@ -103,12 +108,16 @@ impl Layout {
     }
 
     pub fn root(&self) -> PathBuf {
-        Path::new(Self::LABS).join(self.name.as_str())
+        Self::labs().join(self.name.as_str())
     }
 
     /// Returns the folder for the logs of a failed `up`.
     pub fn failed(&self) -> PathBuf {
-        Path::new(Self::LABS).join(format!("{}.failed", self.name))
+        static WITHOUT_ROOT: LazyLock<PathBuf> = LazyLock::new(|| {
+            env::temp_dir().join(format!("netsplit-lab-{:016x}", RandomState::new().hash_one(())))
+        });
+        let folder = if is_isolated() { &WITHOUT_ROOT } else { Self::labs() };
+        folder.join(format!("{}.failed", self.name))
     }
 
     /// Returns the inventory's path. The inventory is written last, so it exists only if the lab is up.

@@ -14,9 +14,8 @@ use rustix::{
     process::Signal,
 };
 
-use super::{
-    LabError, LabName, Layout, Options, layout::Machine, patroni, processes, remove, system::SystemLab,
-};
+use super::{LabError, LabName, Layout, Options, layout::Machine, patroni, remove, system::SystemLab};
+use netsplit_host::residents;
 use netsplit_host::within;
 use netsplit_spec::cluster::{Inventory, Target};
 
@@ -63,9 +62,7 @@ impl Lab {
 
     /// Removes whatever exists of the lab with this name, complete or not. Returns whether there was anything.
     pub fn remove(name: &LabName) -> Result<bool, LabError> {
-        if !rustix::process::geteuid().is_root() {
-            return Err(LabError::NotRoot);
-        }
+        check_rights()?;
         let layout = Layout::of(name);
         let there = remove::remove(&layout)?;
         match fs::remove_dir_all(layout.failed()) {
@@ -94,13 +91,19 @@ fn chosen(labs: Vec<LabName>) -> Result<LabName, LabError> {
 }
 
 pub fn list() -> Vec<LabName> {
-    let folders = fs::read_dir(Layout::LABS).into_iter().flatten().flatten();
+    let folders = fs::read_dir(Layout::labs()).into_iter().flatten().flatten();
     let mut labs: Vec<LabName> = folders
         .filter_map(|folder| folder.file_name().to_str()?.parse().ok())
         .filter(|name| presence(&Layout::of(name)) == Presence::Up)
         .collect();
     labs.sort();
     labs
+}
+
+/// Fails unless this process is root, or has namespaces of its own.
+pub(super) fn check_rights() -> Result<(), LabError> {
+    let has_rights = rustix::process::geteuid().is_root() || netsplit_host::isolation::is_isolated();
+    if has_rights { Ok(()) } else { Err(LabError::NotRoot) }
 }
 
 /// How complete a lab is.
@@ -212,7 +215,7 @@ impl Lab {
 
 /// Sends a signal to a process if it runs in that namespace, and returns whether it was sent.
 pub(crate) fn signal(target: &Target, pid: u32, signal: Signal) -> Result<bool, LabError> {
-    processes::signal(pid, std::slice::from_ref(target), signal)
+    residents::signal(pid, std::slice::from_ref(target), signal)
         .map_err(LabError::file("signal", format!("/proc/{pid}")))
 }
 

@@ -1,4 +1,4 @@
-//! The lab's network: a namespace for each machine, one for the bridge, and veth pairs between them, made by `ip`.
+//! The lab's network: a namespace for each machine, and one for the bridge.
 
 use std::{
     io::{self, Write},
@@ -6,33 +6,30 @@ use std::{
     process::{Command, Stdio},
 };
 
+use ipnet::Ipv4Net;
+
 use super::{LabError, Layout, layout::Machine};
+use netsplit_host::network;
+pub(crate) use netsplit_host::network::INTERFACE;
 use netsplit_spec::cluster::Target;
 
-/// The interface of each machine.
-pub(crate) const INTERFACE: &str = "eth0";
-
 /// Creates every namespace of the lab, and connects them.
-///
-/// Both ends of each veth pair are created in the lab's namespaces, so they never appear in the caller's own.
 pub(super) fn create(layout: &Layout, machines: &[Machine]) -> Result<(), LabError> {
     let switch = layout.switch();
-    let namespaces: Vec<_> =
-        layout.targets_of(machines).iter().map(|target| format!("netns add {}", name(target))).collect();
-    ip(&[], &namespaces)?;
-    let mut ports = vec!["link add br0 type bridge".to_owned(), "link set br0 up".to_owned()];
-    for Machine { name: host, address } in machines {
-        let (machine, port) = (layout.namespace(host), format!("v-{host}"));
-        let link = [
-            format!("link add {INTERFACE} type veth peer name {port} netns {}", name(&switch)),
-            format!("address add {address}/{} dev {INTERFACE}", Machine::PREFIX),
-            format!("link set {INTERFACE} up"),
-            "link set lo up".to_owned(),
-        ];
-        ip(&["-n", name(&machine)], &link)?;
-        ports.push(format!("link set {port} master br0 up"));
+    for target in layout.targets_of(machines) {
+        network::add_namespace(&target).map_err(cannot("create", &target))?;
     }
-    ip(&["-n", name(&switch)], &ports).map(drop)
+    network::add_bridge(&switch, None).map_err(cannot("create the bridge in", &switch))?;
+    for Machine { name, address } in machines {
+        let (machine, address) = (layout.namespace(name), Ipv4Net::new_assert(*address, Machine::PREFIX));
+        network::connect(&machine, address, &switch, &format!("v-{name}"))
+            .map_err(cannot("connect", &machine))?;
+    }
+    Ok(())
+}
+
+fn cannot(verb: &str, target: &Target) -> impl FnOnce(io::Error) -> LabError {
+    move |source| LabError::Network { what: format!("netsplit cannot {verb} {target}"), source }
 }
 
 /// Stops the bridge from passing frames among these machines. They still reach all others.
@@ -45,17 +42,20 @@ pub(super) fn separate(layout: &Layout, machines: &[Machine]) -> Result<(), LabE
 /// Removes the lab's namespaces. A missing one is no error.
 pub(super) fn remove(targets: &[Target]) -> Result<(), LabError> {
     for target in targets.iter().filter(|target| target.namespace_path().exists()) {
-        ip(&[], &[format!("netns delete {}", name(target))])?;
+        network::remove_namespace(target).map_err(cannot("remove", target))?;
     }
     Ok(())
 }
 
 /// Returns which of a machine's interfaces are down, its only link and its loopback.
 pub(super) fn links_down(target: &Target) -> Result<Vec<&'static str>, LabError> {
-    let up = ip(&["-n", name(target), "-brief"], &["link show up".to_owned()])?;
-    // As in `eth0@if2  UP  …`.
-    let up: Vec<_> = up.lines().filter_map(|line| line.split(['@', ' ']).next()).collect();
-    Ok([INTERFACE, "lo"].into_iter().filter(|interface| !up.contains(interface)).collect())
+    let mut down = Vec::new();
+    for interface in [INTERFACE, "lo"] {
+        if !network::is_up(target, interface).map_err(cannot("read a link of", target))? {
+            down.push(interface);
+        }
+    }
+    Ok(down)
 }
 
 /// Brings a machine's only link up or down. The link keeps its address.
@@ -64,8 +64,7 @@ pub(super) fn switch_power(target: &Target, up: bool) -> Result<(), LabError> {
 }
 
 pub(super) fn switch_link(target: &Target, interface: &str, up: bool) -> Result<(), LabError> {
-    let state = if up { "up" } else { "down" };
-    ip(&["-n", name(target)], &[format!("link set {interface} {state}")]).map(drop)
+    network::switch_link(target, interface, up).map_err(cannot("switch a link of", target))
 }
 
 /// Takes an address from a machine. One that it does not hold is no error.

@@ -11,6 +11,7 @@ use rustix::process::Signal;
 
 use super::{Layout, layout::Machine, processes};
 use netsplit_base::clock::wait_until;
+use netsplit_host::residents;
 
 pub(crate) fn data_dir(layout: &Layout, machine: &Machine) -> PathBuf {
     layout.on(*machine).data_dir()
@@ -28,7 +29,7 @@ pub(crate) fn stop(layout: &Layout, machines: &[Machine]) {
     for machine in machines {
         let target = layout.namespace(machine.name);
         let send =
-            |pid, signal| processes::signal(pid, std::slice::from_ref(&target), signal).unwrap_or(false);
+            |pid, signal| residents::signal(pid, std::slice::from_ref(&target), signal).unwrap_or(false);
         if let Some(postmaster) = processes::pid_of(&pid_file(layout, machine), &target) {
             send(postmaster, Signal::QUIT);
             // A scenario may have paused it.
@@ -36,7 +37,7 @@ pub(crate) fn stop(layout: &Layout, machines: &[Machine]) {
             waiting.push((postmaster, target));
         }
     }
-    let have_ended = || !waiting.iter().any(|(pid, target)| processes::is_in(*pid, target));
+    let have_ended = || !waiting.iter().any(|(pid, target)| residents::is_in(*pid, target));
     wait_until(Duration::from_secs(3), Duration::from_millis(10), have_ended);
 }
 

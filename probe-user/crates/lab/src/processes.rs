@@ -2,8 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs, io,
-    os::fd::OwnedFd,
+    fs,
     path::Path,
     process::{Child, ExitStatus},
     sync::{Arc, OnceLock},
@@ -11,12 +10,14 @@ use std::{
     time::Duration,
 };
 
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use rustix::process::{Signal, pidfd_send_signal};
 
 use super::{LabError, network};
 use netsplit_base::clock::wait_until;
-use netsplit_host::{arguments, is_stopped, namespace_id, namespace_of_process, pids};
-use netsplit_protocol::agent::NamespaceId;
+use netsplit_host::{
+    arguments, is_stopped, namespace_of, namespace_of_process, pids,
+    residents::{self, hold, is_in, pids_in},
+};
 use netsplit_spec::cluster::Target;
 
 /// The exit status of a child, once it has ended.
@@ -32,17 +33,6 @@ pub(crate) fn watch(mut child: Child) -> Exit {
         }
     });
     exit
-}
-
-/// Returns every process whose main thread is in one of the namespaces.
-///
-/// Zombies are left out, because they have left their namespaces.
-fn pids_in(targets: &[Target]) -> Vec<u32> {
-    let namespaces: Vec<_> = targets.iter().filter_map(namespace_of).collect();
-    if namespaces.is_empty() {
-        return Vec::new();
-    }
-    pids().filter(|pid| namespace_of_process(*pid).is_some_and(|id| namespaces.contains(&id))).collect()
 }
 
 /// Returns the processes of a namespace that SIGSTOP has stopped.
@@ -69,30 +59,6 @@ pub(crate) fn name(pid: u32) -> String {
         other => other,
     }
     .to_owned()
-}
-
-pub(crate) fn is_in(pid: u32, target: &Target) -> bool {
-    namespace_of(target).is_some_and(|namespace| namespace_of_process(pid) == Some(namespace))
-}
-
-/// Sends a signal if the process is in one of the namespaces, and returns whether it was sent.
-///
-/// A pidfd holds the process while its namespace is checked, so the signal never reaches another process that reuses
-/// the id.
-pub(crate) fn signal(pid: u32, targets: &[Target], signal: Signal) -> io::Result<bool> {
-    let Some(process) = hold(pid) else { return Ok(false) };
-    if !targets.iter().any(|target| is_in(pid, target)) {
-        return Ok(false);
-    }
-    match pidfd_send_signal(&process, signal) {
-        Ok(()) => Ok(true),
-        Err(rustix::io::Errno::SRCH) => Ok(false),
-        Err(errno) => Err(errno.into()),
-    }
-}
-
-fn hold(pid: u32) -> Option<OwnedFd> {
-    pidfd_open(Pid::from_raw(pid.try_into().ok()?)?, PidfdFlags::empty()).ok()
 }
 
 /// Switches a machine off at one instant.
@@ -124,19 +90,8 @@ fn freeze(is_of_machine: impl Fn(u32) -> bool) {
     });
 }
 
-/// Kills processes until none is left in the namespaces. A daemon may fork while it is being killed.
 pub(crate) fn kill_all(targets: &[Target]) -> Result<(), LabError> {
-    let mut pids = Vec::new();
-    let are_gone = wait_until(Duration::from_secs(5), Duration::from_millis(10), || {
-        pids = pids_in(targets);
-        for &pid in &pids {
-            if let Err(error) = signal(pid, targets, Signal::KILL) {
-                tracing::warn!(pid, %error, "a process of the lab cannot be killed");
-            }
-        }
-        pids.is_empty()
-    });
-    if are_gone { Ok(()) } else { Err(LabError::Unkillable(pids)) }
+    residents::kill_all(targets).map_err(LabError::Unkillable)
 }
 
 /// Returns the process id on the first line of a file, if that process is in the namespace.
@@ -144,11 +99,6 @@ pub(crate) fn pid_of(file: &Path, target: &Target) -> Option<u32> {
     let text = fs::read_to_string(file).ok()?;
     let pid = text.lines().next()?.trim().parse().ok()?;
     is_in(pid, target).then_some(pid)
-}
-
-fn namespace_of(target: &Target) -> Option<NamespaceId> {
-    // A lab's target is always a named namespace. Processes in this machine's own are never searched.
-    matches!(target, Target::Netns(_)).then(|| namespace_id(&target.namespace_path()))?
 }
 
 #[cfg(test)]

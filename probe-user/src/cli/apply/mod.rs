@@ -34,7 +34,7 @@ use crate::{
 use netsplit_base::clock::BootInstant;
 use netsplit_cut::backend::Capabilities;
 use netsplit_protocol::{
-    agent::{Agent, CutNodes, Refused, Request, TO_THE_END, WhenBusy},
+    agent::{Agent, CutNodes, RefusalReason, Refused, Request, TO_THE_END, WhenBusy},
     cut::{
         Backend, BackendChoice, Cut, CutId, CutRequest, CutStatus, DEFAULT_LEASE, HookStatus, PlannedHooks,
         TcFlavour, hiding_all,
@@ -68,13 +68,16 @@ use netsplit_spec::{
   netsplit apply --ports 9000 --loopback --action reset -- bash -c '! : </dev/tcp/127.0.0.1/9000'
 
 With --on, such as `--on ssh:dba@db1`, a rule cuts another host. `netsplit examples` writes policies into policies/cuts.
-A partition needs an inventory: `netsplit apply --cluster inventory.toml --topology edge a c --action drop --prove --for 30s`.")]
+A partition needs a sandbox, or an inventory: `netsplit apply --cluster inventory.toml --topology edge a c --action drop --prove --for 30s`.")]
 pub(super) struct Args {
     #[command(flatten)]
     policy: PolicyArgs,
     /// The time limit: how long the kernel enforces the cut at most [default: 10m]
     #[arg(long = "for", visible_alias = "duration", value_name = "SPAN", value_parser = span)]
     lease: Option<Duration>,
+    /// End this cut as the new one begins. A pair of hosts that both cuts close is never open, and one that neither closes loses nothing
+    #[arg(long, value_name = "ID")]
+    replace: Option<CutId>,
     /// The backend that enforces it
     #[arg(long, value_enum, default_value_t)]
     backend: BackendChoice,
@@ -144,8 +147,12 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let mut during = During::of(&args.command)?;
     let planned = PlannedCut::new(args, &policy)?;
     let agent = planned.connect()?;
-    say_if_nft_enforces(&*agent, args.backend, &planned.plan)?;
+    // In a sandbox, nft is what an ordinary user expects.
+    if netsplit_sandbox::inventory_file().is_none() {
+        say_if_nft_enforces(&*agent, args.backend, &planned.plan)?;
+    }
     let survey = planned.warn_of_addresses();
+    let replaced = planned.replaced(&*agent)?;
     if args.dry_run {
         planned.rehearse(&*agent)?;
         return dry_run(args, &*agent, &policy, &planned.plan);
@@ -153,10 +160,16 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
 
     let lease = args.lease.unwrap_or(DEFAULT_LEASE);
     let earlier = planned.earlier_cuts(&*agent);
-    let request = planned.request(&*agent, lease, &earlier, &survey)?;
+    let mut request = planned.request(&*agent, lease, &earlier, &survey)?;
+    if let Some(old) = &args.replace {
+        request.replace(old, &replaced, planned.cluster.as_ref());
+    }
     let edges = request.edges.clone();
     let written = if during.is_some() { planned.rules_as_written() } else { Vec::new() };
     let mut cut = enforce(args, &*agent, request, during.as_mut())?;
+    if let Some(old) = &args.replace {
+        end_replaced(&*agent, old, &mut cut)?;
+    }
 
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
@@ -212,6 +225,25 @@ fn enforce(
         during.guard(&id, targets.iter())?;
     }
     agent.call(Request::Commit(id), TO_THE_END).map_err(|error| args.policy.refused(error))
+}
+
+/// Ends the replaced cut where the new one has not done so.
+fn end_replaced(agent: &dyn Agent, old: &CutId, cut: &mut Cut) -> miette::Result<()> {
+    match agent.call::<Vec<CutStatus>>(Request::Revert(old.clone(), CutNodes::All), TO_THE_END) {
+        Err(error) if error.reason != RefusalReason::NoSuchCut => {
+            return Err(
+                refused(error).wrap_err(format!("the cut {} is in force, but {old} may be so, too", cut.id))
+            );
+        }
+        _ => {}
+    }
+    for rule in cut.nodes.iter_mut().flat_map(|part| &mut part.rules) {
+        // The cuts of the list hide a rule only together.
+        if rule.hidden_by.contains(old) {
+            rule.hidden_by.clear();
+        }
+    }
+    Ok(())
 }
 
 /// Reverts a cut that could not be probed or reported. Adds to the error whether the cut is still in force.
@@ -294,6 +326,9 @@ fn tell(args: &Args, policy: &Policy, cut: &Cut, lease: Duration) -> miette::Res
             }
             for (node, sockets) in &cut.closed_sockets {
                 say(&format!("{node}: {}", closed_in_words(*sockets)));
+            }
+            if let Some(old) = &args.replace {
+                say(&format!("{old} has ended"));
             }
             // A cut of the connection to its own host delays the answer.
             if cut.deadline <= BootInstant::now() {

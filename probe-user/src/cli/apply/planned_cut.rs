@@ -19,7 +19,10 @@ use crate::{
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::{
     agent::{Agent, Request, TO_THE_END},
-    cut::{BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, mark_hidden, overriding_cuts},
+    cut::{
+        BackendChoice, Cut, CutId, CutRehearsal, CutRequest, CutStatus, mark_hidden, nodes_in_force,
+        overriding_cuts,
+    },
 };
 use netsplit_run::runner::typos_of;
 use netsplit_spec::{
@@ -89,11 +92,14 @@ impl<'a> PlannedCut<'a> {
             targets.push(&probe.from);
             targets.extend(&probe.server);
         }
-        if !self.args.prove {
+        if !self.args.prove && self.args.replace.is_none() {
             machines.retain(|machine| self.plan.nodes.iter().any(|planned| planned.node == machine.name));
         } else if let Some(cluster) = &self.cluster {
             // Probes start on the peers, so the command enters these, too.
             targets.extend(cluster.nodes.iter().map(|node| &node.transport));
+            if self.args.replace.is_some() {
+                targets.extend(machines.iter().map(|machine| &machine.transport));
+            }
         }
         check_whereabouts(machines)?;
         agent_on(&targets, self.cluster.as_ref()).map_err(refused)
@@ -146,6 +152,13 @@ impl<'a> PlannedCut<'a> {
         }
     }
 
+    /// Returns the nodes of the cut that `--replace` names. Fails if that is not in force.
+    pub(super) fn replaced(&self, agent: &dyn Agent) -> miette::Result<Vec<NodePlan>> {
+        let Some(id) = &self.args.replace else { return Ok(Vec::new()) };
+        let cuts: Vec<CutStatus> = agent.call(Request::Status, TO_THE_END).map_err(refused)?;
+        nodes_in_force(id, &cuts).map_err(refused)
+    }
+
     /// Reads the cuts in force on the machines of the cluster and on the plan's targets. The new cut can close the way to them.
     pub(super) fn earlier_cuts(&self, agent: &dyn Agent) -> EarlierCuts {
         let (cluster, targets) = (self.cluster.as_ref(), self.targets());
@@ -157,7 +170,7 @@ impl<'a> PlannedCut<'a> {
         cuts.retain(|cut| {
             let is_near = targets.contains(&&cut.target)
                 || cluster.is_some_and(|cluster| is_machine_of(cluster, &cut.target));
-            is_near && !cut.expired
+            is_near && !cut.expired && self.args.replace.as_ref() != Some(&cut.id)
         });
         let mut addresses = BTreeMap::new();
         if cluster.is_some() && !cuts.is_empty() {
@@ -230,6 +243,7 @@ impl<'a> PlannedCut<'a> {
             flavour: args.tc,
             cut_own_session: args.cut_own_session,
             protect: args.protect.all(cluster)?,
+            replaces: None,
         })
     }
 

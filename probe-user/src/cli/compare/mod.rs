@@ -8,13 +8,12 @@ use std::{
 };
 
 use clap::ValueEnum;
-use miette::{IntoDiagnostic, WrapErr};
+use miette::WrapErr;
 
 use super::run::refuse_taken;
 use super::{
     ExitCode,
     cluster::report,
-    interrupt::Interrupt,
     lab::warnings::warnings,
     output::{not_removed, print, print_json, print_lines, print_wide_summary, say, say_reports, width},
     run::{PolicyArgs, ProgressOutput, RunClusterArgs, applications, complete, directory, reserve},
@@ -151,7 +150,7 @@ pub(super) fn run(args: &Args, verbose: bool) -> miette::Result<ExitCode> {
     if let Some(main) = args.cluster.options("compare")? {
         check_labs(&main, &settings.factors, &variants)?;
     }
-    let interrupt = Interrupt::catch().into_diagnostic()?;
+    let interrupt = args.cluster.begin()?;
     let stop = || interrupt.came();
     let (mut labs, _occupied) = args.cluster.labs("compare", Some(args.labs), args.backend, &stop)?;
     for lab in &mut labs {

@@ -1,6 +1,7 @@
 //! Selects the cluster of a run: an existing one, or a lab for this run only.
 
-use miette::miette;
+use miette::{IntoDiagnostic, miette};
+use rustix::process::geteuid;
 
 use super::{
     applications::{self, ApplicationArgs},
@@ -12,12 +13,15 @@ use crate::{
     agents::{HostConnector, check_whereabouts, located},
     cli::{
         cluster::{ClusterArgs, report},
+        interrupt::Interrupt,
         lab::{LabChoice, LikeArgs, Preset, SystemArgs, warnings::warn_of_settings},
         logs::LogArgs,
         protect::ProtectArgs,
+        sandbox::isolate,
     },
     pool::{Labs, like},
 };
+use netsplit_host::isolation;
 use netsplit_lab::{EtcdMembers, Lab, LabName, Occupied, Options, Setting, Settings};
 use netsplit_protocol::{agent::Agent, cut::BackendChoice};
 use netsplit_run::runner::Cutting;
@@ -73,6 +77,17 @@ pub(in crate::cli) struct RunClusterArgs {
 }
 
 impl RunClusterArgs {
+    /// Starts to catch signals. Before that, a user who is not root gets namespaces in which the lab of `--system` needs no root.
+    ///
+    /// Call it before any thread starts.
+    pub(in crate::cli) fn begin(&self) -> miette::Result<Interrupt> {
+        if !geteuid().is_root() && self.options("run")?.is_some_and(|lab| lab.system.is_some()) {
+            isolate()?;
+            isolation::continue_as_child().into_diagnostic()?;
+        }
+        Interrupt::catch().into_diagnostic()
+    }
+
     /// Returns the existing cluster, and reserves it for this run if it is a lab. With `--lab` or `--system`, returns a lab that is still to be
     /// made and is named after `purpose`, or several with numbered names.
     pub(in crate::cli) fn labs<'s>(

@@ -21,13 +21,11 @@ use std::{
 };
 
 use jiff::Timestamp;
-use miette::IntoDiagnostic;
 use progress::RunProgress;
 
 use super::{
     ExitCode,
     cluster::report,
-    interrupt::Interrupt,
     output::{Format, say},
 };
 use crate::{
@@ -229,7 +227,7 @@ pub(super) fn run(args: &Args, verbose: u8) -> miette::Result<ExitCode> {
             args.format,
         );
     }
-    let interrupt = Interrupt::catch().into_diagnostic()?;
+    let interrupt = args.cluster.begin()?;
     let stop = || interrupt.came();
     let numbered = (args.labs > 1).then_some(args.labs);
     let (mut labs, _occupied) = args.cluster.labs("run", numbered, args.backend, &stop)?;

@@ -104,6 +104,7 @@ fn request(job: &Job, action: Action, from: &[u16]) -> CutRequest {
         cut_own_session: true,
         protect: Vec::new(),
         edges: Vec::new(),
+        replaces: None,
     }
 }
 

@@ -14,15 +14,12 @@ use rtnetlink::{
         route::{RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteScope, RouteType},
     },
 };
-use rustix::{
-    process::{getegid, geteuid},
-    thread::{UnshareFlags, unshare_unsafe},
-};
+use rustix::thread::UnshareFlags;
 
 use crate::client::job::Trouble;
 use netsplit_base::errors::in_a_line;
 use netsplit_cut::backend::bring_up;
-use netsplit_host::netlink::ask;
+use netsplit_host::{isolation, netlink::ask};
 use netsplit_node::observe::tcp::sockets::{file_of, setting};
 
 /// A new network starts with Linux's defaults for these. They count for IPv6, too.
@@ -51,7 +48,8 @@ pub(super) fn enter() -> Result<Network, Trouble> {
     let settings = SETTINGS.map(|name| (name, setting(name)));
     let addresses = addresses().map_err(Trouble::cannot("read this host's addresses"))?;
     let routes = routes(&addresses);
-    let has_user_namespace = unshare().map_err(|error| Trouble::Forbidden(error.to_string()))?;
+    let has_user_namespace =
+        isolation::unshare(UnshareFlags::NEWNET).map_err(|error| Trouble::Forbidden(error.to_string()))?;
     // AppArmor can allow the namespace, and refuse every use of it.
     bring_up("lo").map_err(|error| Trouble::Forbidden(in_a_line(&error)))?;
     for (name, value) in settings {
@@ -104,22 +102,6 @@ fn routes(addresses: &[IpAddr]) -> Vec<RouteMessage> {
     routes.sort_by_key(|route| route.header.destination_prefix_length);
     routes.truncate(MOST);
     routes
-}
-
-/// Returns whether that needed a user namespace.
-fn unshare() -> io::Result<bool> {
-    // SAFETY: the flags separate namespaces, and not the table of file descriptors.
-    let separate = |flags| unsafe { unshare_unsafe(flags) };
-    let (user, group) = (geteuid().as_raw(), getegid().as_raw());
-    if separate(UnshareFlags::NEWNET).is_ok() {
-        return Ok(false);
-    }
-    separate(UnshareFlags::NEWUSER | UnshareFlags::NEWNET)?;
-    // The user keeps their ids. So the command gets none of this process's new capabilities (`user_namespaces(7)`).
-    fs::write("/proc/self/setgroups", "deny")?;
-    fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
-    fs::write("/proc/self/gid_map", format!("{group} {group} 1"))?;
-    Ok(true)
 }
 
 fn addresses() -> io::Result<Vec<IpAddr>> {

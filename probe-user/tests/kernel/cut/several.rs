@@ -50,6 +50,7 @@ pub(crate) fn apply_joined(
     let mut ready: Vec<_> = pairs.iter().map(prepare).collect();
     let since = BootInstant::now() + ahead;
     let stamp = Stamp {
+        replaces: None,
         id: CutId::random(),
         description: String::new(),
         since,

@@ -9,8 +9,7 @@ use netsplit_spec::{cluster::Target, policy::NodePlan, proof::CutDoubt};
 
 /// Reads the network of a cut's node as it is now, and returns a doubt for each way. Warns of those that are new to this process.
 pub fn warn_of_doubts(part: &CutStatus) -> Vec<CutDoubt> {
-    let rules = part.rules.iter().map(|status| status.rule.clone()).collect();
-    let node = NodePlan { node: part.node.clone(), target: part.target.clone(), rules };
+    let node = part.planned();
     let doubts = doubts_of_node(&node, NodeWithNat::read(&node).as_ref(), part.is_by_nft());
     for doubt in &doubts {
         warn_once(doubt);

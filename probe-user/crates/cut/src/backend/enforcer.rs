@@ -129,6 +129,7 @@ pub(super) fn stage_and_abandon(
         edges: Vec::new(),
         nodes: 1,
         last: None,
+        replaces: None,
     });
     prepared.abandon();
     staged
@@ -200,6 +201,8 @@ pub struct Stamp {
     pub nodes: usize,
     /// The target that is committed last, if the cut has several nodes.
     pub last: Option<Target>,
+    /// The cut that ends with the commit.
+    pub replaces: Option<CutId>,
 }
 
 impl Stamp {
@@ -248,6 +251,11 @@ pub trait PreparedNode: Send + Sync {
 
     /// Performs the last step: the whole cut is in force at once. An armed node is committed after it has started.
     fn commit(&mut self) -> Result<(), CutError>;
+
+    /// Removes what the replaced cut has left. Call it when all nodes are committed.
+    fn clean_up(&mut self) -> Result<(), CutError> {
+        Ok(())
+    }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError>;
 

@@ -43,7 +43,7 @@ pub use interface::{Interface, InterfaceError, XdpMode, XdpState, bring_up, inte
 pub(crate) use lock::PATIENCE;
 pub use lock::{Busy, lock_holder};
 pub(crate) use netsplit_host::{POD_PRIVILEGE_FIX, privilege_fix};
-pub use nft::{Nft, NftError};
+pub use nft::{Nft, NftError, PeerCut, SandboxTable};
 pub(crate) use nft::{forwards_packets, journals as nft_journals};
 pub use real_time::{RealTimePriority, run_on_time};
 pub use whose::{HostId, RevertScope};

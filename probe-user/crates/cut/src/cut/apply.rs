@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{
     backend::{
-        BackendOptions, CutError, NamespaceLock, PreparedNode, Stamp, check_privilege, history, holds_on,
-        warnings::tell_of_own_peers, with_enforcer,
+        BackendOptions, CutError, NamespaceLock, PreparedNode, Stamp, check_privilege, enforcer, history,
+        holds_on, warnings::tell_of_own_peers, with_enforcer,
     },
     probe::lacks_link,
 };
@@ -151,6 +151,7 @@ fn start(
         // Sockets are closed right after the commit. Otherwise the next packet that passes could open a closed connection again.
         let closed_sockets = sockets::close(&request.plan.nodes)?;
         let nodes = parts_of(&ready, &request.plan, &id)?;
+        ready.iter_mut().try_for_each(|prepared| prepared.clean_up())?;
         Ok(Cut { id, deadline, in_force, clock_error_us: None, nodes, closed_sockets })
     });
     applied.map_or_else(Outcome::Broken, Outcome::InForce)
@@ -164,12 +165,21 @@ fn stage(
     request: &CutRequest,
     id: CutId,
 ) -> Result<Option<Stamp>, CutError> {
-    let nodes = &request.plan.nodes;
     controller.report();
     let Some(start) = controller.start() else { return Ok(None) };
     // The lease starts with the cut, because the preparation may take long.
     let since = start.unwrap_or_else(BootInstant::now);
-    let stamp = Stamp {
+    let stamp = stamp_of(request, id, since);
+    stage_nodes(ready, lock, &stamp, start.is_some())?;
+    if let Some(at) = start {
+        arm(ready, at)?;
+    }
+    Ok(wait(ready, start, controller).then_some(stamp))
+}
+
+fn stamp_of(request: &CutRequest, id: CutId, since: BootInstant) -> Stamp {
+    let nodes: Vec<_> = request.plan.nodes.iter().filter(|node| !node.rules.is_empty()).collect();
+    Stamp {
         id,
         description: request.plan.description.clone(),
         since,
@@ -177,17 +187,39 @@ fn stage(
         edges: request.edges.clone(),
         nodes: nodes.len(),
         last: nodes.last().filter(|_| nodes.len() > 1).map(|last| last.target.clone()),
-    };
-    ready.iter_mut().try_for_each(|prepared| prepared.stage(&stamp))?;
+        replaces: request.replaces.clone(),
+    }
+}
+
+fn stage_nodes(
+    ready: &mut Prepared<'_>,
+    lock: &dyn NamespaceLock,
+    stamp: &Stamp,
+    starts_later: bool,
+) -> Result<(), CutError> {
+    ready.iter_mut().try_for_each(|prepared| prepared.stage(stamp))?;
     // Joined nodes start together. A single node is joined, too, if the cut starts at a given moment.
-    if ready.len() > 1 || start.is_some() {
+    if ready.len() > 1 || starts_later {
         lock.separate()?;
         ready.iter_mut().try_for_each(|prepared| prepared.join())?;
     }
-    if let Some(at) = start {
-        arm(ready, at)?;
+    Ok(())
+}
+
+/// Puts a plan in force on the nodes of a sandbox, by eBPF. They have no SSH session and no NAT of other programs, so it only prepares
+/// and commits them. It closes no socket, and does not read the cut back.
+pub fn apply_in_sandbox(request: &CutRequest, id: &CutId) -> Result<(), CutError> {
+    let mut request = request.clone();
+    request.plan.settle_seeds(|| fastrand::u32(..).into());
+    let lock = enforcer(BackendChoice::Tc).lock(&[])?;
+    let mut ready = prepare(lock.as_ref(), &request)?;
+    let stamp = stamp_of(&request, id.clone(), BootInstant::now());
+    if let Err(error) = stage_nodes(&mut ready, lock.as_ref(), &stamp, false) {
+        abandon(ready);
+        return Err(error);
     }
-    Ok(wait(ready, start, controller).then_some(stamp))
+    commit(&mut ready)?;
+    ready.iter_mut().try_for_each(|prepared| prepared.clean_up())
 }
 
 /// Reads each node's part of a cut from its kernel.

@@ -18,7 +18,7 @@ mod status;
 mod tunnel;
 mod unenforced;
 
-pub use apply::{check_way_in, plan_enforcement};
+pub use apply::{apply_in_sandbox, check_way_in, plan_enforcement};
 pub use exception::{addresses_of_nodes, refusal_with_exception};
 pub use names::with_names_checked;
 pub use ready::{Ready, apply};

@@ -228,5 +228,6 @@ fn request(rules: Vec<PlannedRule>, choice: BackendChoice, flavour: TcFlavour) -
         cut_own_session: false,
         protect: Vec::new(),
         edges: Vec::new(),
+        replaces: None,
     }
 }

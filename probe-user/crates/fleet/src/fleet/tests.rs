@@ -177,6 +177,7 @@ pub(super) fn cut_of<const COUNT: usize>(hosts: [&str; COUNT]) -> CutRequest {
         cut_own_session: false,
         protect: Vec::new(),
         edges: Vec::new(),
+        replaces: None,
     }
 }
 

@@ -13,6 +13,7 @@ use super::{
     shape::VIRTUAL_ADDRESS, watchdog,
 };
 use crate::{EtcdMembers, Lab, LabError, Layout, Options, layout::Machine, lifecycle, network, processes};
+use netsplit_host::residents;
 use netsplit_spec::cluster::{Inventory, Node, Target, lab_setting};
 
 /// The processes of one machine. `None` if the machine does not have the server, or it is not running.
@@ -259,7 +260,7 @@ pub(crate) fn kill_managers(layout: &Layout) {
     for host in Machine::postgres() {
         let target = layout.on(host).target;
         if let Some(patroni) = processes::pid_of(&layout.on(host).pid_file("patroni"), &target) {
-            let _ = processes::signal(patroni, &[target], Signal::KILL);
+            let _ = residents::signal(patroni, &[target], Signal::KILL);
         }
     }
 }

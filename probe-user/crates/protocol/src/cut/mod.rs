@@ -4,6 +4,7 @@ mod backend;
 mod hidden;
 mod id;
 mod lapse;
+mod replace;
 mod request;
 mod status;
 
@@ -11,6 +12,7 @@ pub use backend::{Backend, HookKind, UnsupportedRule};
 pub use hidden::{CutPlace, hidden_in_words, hiding_all, mark_hidden, overriding_cuts};
 pub use id::CutId;
 pub use lapse::Lapse;
+pub use replace::nodes_in_force;
 pub use request::{
     BackendChoice, Cut, CutRehearsal, CutRequest, DEFAULT_LEASE, InForce, PlannedHooks, TcFlavour,
 };

@@ -29,6 +29,8 @@ pub struct CutRequest {
     pub protect: Vec<Protected>,
     /// The edges that it cuts, stored with the cut to prove them later.
     pub edges: Vec<PlannedEdge>,
+    /// The cut that ends on each node in the step in which this one begins. A node without rules only loses that cut.
+    pub replaces: Option<CutId>,
 }
 
 /// The question whether the hosts would refuse a cut.

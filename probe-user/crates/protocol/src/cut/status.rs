@@ -10,7 +10,7 @@ use crate::events::Unenforced;
 use netsplit_base::clock::BootInstant;
 use netsplit_spec::{
     cluster::Target,
-    policy::{Direction, PlannedRule},
+    policy::{Direction, NodePlan, PlannedRule},
     proof::{Edge, EdgeVerdict, RuleHits, RuleId},
 };
 
@@ -56,6 +56,12 @@ pub struct HookStatus {
 }
 
 impl CutStatus {
+    /// Returns the node with its rules.
+    pub fn planned(&self) -> NodePlan {
+        let rules = self.rules.iter().map(|status| status.rule.clone()).collect();
+        NodePlan { node: self.node.clone(), target: self.target.clone(), rules }
+    }
+
     /// Names the place of the cut as another process does. `local` meant the namespace of the process that applied the cut.
     #[must_use]
     pub fn seen_from(mut self, place: impl FnOnce() -> Target) -> Self {

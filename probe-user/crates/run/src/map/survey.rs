@@ -208,6 +208,7 @@ fn isolate_leader(
         cut_own_session: false,
         protect,
         edges: Vec::new(),
+        replaces: None,
     };
     let id: CutId = agent.call(Request::Prepare(Box::new(request), WhenBusy::Wait), TO_THE_END)?;
     Ok(agent.call::<Cut>(Request::Commit(id), TO_THE_END)?.id)

@@ -78,6 +78,7 @@ impl<'run> Cuts<'run> {
             cut_own_session: false,
             protect,
             edges: stored_edges,
+            replaces: None,
         };
         let parties = parties_of(&inventory.hosts(), inventory, plan, &located.roles);
         let mut paths = netsplit_paths::of_inventory(inventory);

@@ -390,6 +390,8 @@ impl Inventory {
                     .find(|port| *sockets.entry((address, *port)).or_insert(place) != place);
                 let help = if *host != machine.transport || first != place && place >= self.nodes.len() {
                     ONE_MACHINE
+                } else if taken.is_some() && !self.profile().knows(Server::Postgres) {
+                    "give each node its own address; `netsplit sandbox` partitions processes that share 127.0.0.1"
                 } else if taken.is_some() {
                     "give each node its own address, or its own `postgres_port` and `rest_port`"
                 } else {

@@ -170,6 +170,16 @@ pub struct Rejected {
 }
 
 impl Rejected {
+    /// Lists each mistake with its line and its fix, for a program that cannot draw the excerpts.
+    pub fn in_lines(&self) -> String {
+        let lines = self.problems().iter().map(|problem| {
+            let line = problem.position().map_or_default(|at| format!(", line {}", at.line));
+            let fix = problem.fix().map_or_default(|fix| format!("; {fix}"));
+            format!("{}{line}: {}{fix}", self.name(), problem.message())
+        });
+        lines.collect::<Vec<_>>().join("\n")
+    }
+
     fn new(name: &str, excerpt: &Excerpt<'_>, mut problems: Vec<Problem>) -> Self {
         problems.sort_by_key(Problem::offset);
         let found = problems.len();

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use aya::{programs::ProgramType, sys::is_program_supported};
 
 use super::{
-    CutList, Datapath, DatapathError, Lock, Pins, RuleRecord, banks, connections, folder,
+    CutList, CutRecord, Datapath, DatapathError, Lock, Pins, RuleRecord, banks, connections, folder,
     hold::{self, Holder},
     meter::HitMeter,
     object,
@@ -268,6 +268,7 @@ impl NamespaceLock for Lock {
             counters,
             holder,
             armed: None,
+            replaced: None,
         }))
     }
 
@@ -295,6 +296,8 @@ struct PreparedDatapath<'lock> {
     counters: Vec<u32>,
     holder: Option<Holder>,
     armed: Option<Armed>,
+    /// The cut that the staged bank lacks.
+    replaced: Option<CutRecord>,
 }
 
 /// Undoes a failed apply: removes the datapath if it holds no cut. Packets have never used the staged banks.
@@ -310,7 +313,11 @@ impl PreparedNode for PreparedDatapath<'_> {
         let at = CutError::at(&self.node.target);
         banks::clear_counters(&self.datapath.pins, &self.counters).map_err(&at)?;
         traffic::keep_only(&self.datapath.pins, &self.journal).map_err(&at)?;
-        self.journal.cuts.push(stamp.record(&self.node.node, std::mem::take(&mut self.rules)));
+        self.replaced =
+            self.journal.cuts.extract_if(.., |cut| stamp.replaces.as_ref() == Some(&cut.id)).next();
+        if !self.rules.is_empty() {
+            self.journal.cuts.push(stamp.record(&self.node.node, std::mem::take(&mut self.rules)));
+        }
         let tables = compile_journal(&self.datapath, &self.node.target, &self.journal)?;
         banks::stage(self.lock, &self.datapath.pins, &tables, &self.journal).map_err(&at)?;
         match self.holder.take() {
@@ -341,6 +348,17 @@ impl PreparedNode for PreparedDatapath<'_> {
 
     fn commit(&mut self) -> Result<(), CutError> {
         banks::commit(self.lock, &self.datapath.pins).map_err(CutError::at(&self.node.target))
+    }
+
+    fn clean_up(&mut self) -> Result<(), CutError> {
+        let (pins, at) = (&self.datapath.pins, CutError::at(&self.node.target));
+        if self.journal.cuts.is_empty() && !Datapath::stays_without_cuts() {
+            return self.datapath.clone().remove().map_err(at);
+        }
+        let Some(replaced) = self.replaced.take() else { return Ok(()) };
+        let ending = self.datapath.stop_holding(&replaced.delaying_counters()).map_err(&at)?;
+        hold::end(pins, &ending).map_err(&at)?;
+        connections::free_ended(pins, &self.journal).map_err(at)
     }
 
     fn status(&self) -> Result<Vec<CutStatus>, CutError> {
@@ -410,19 +428,15 @@ impl CutNamespace for EbpfNamespace<'_> {
     fn revert(&mut self, id: &CutId) -> Result<Option<CutStatus>, CutError> {
         let whole = self.datapath.is_whole();
         let mut journal = self.journal()?;
-        if !journal.cuts.iter().any(|cut| cut.id == *id) {
-            return Ok(None);
-        }
-        let rules = journal.cuts.iter().filter(|cut| cut.id == *id).flat_map(|cut| &cut.rules);
-        let delayed: Vec<_> =
-            rules.filter(|rule| rule.rule.delay.is_some()).map(|rule| rule.counter).collect();
+        let Some(cut) = journal.cuts.iter().find(|cut| cut.id == *id) else { return Ok(None) };
+        let delayed = cut.delaying_counters();
         let target = self.datapath.installation()?.target.unwrap_or(Target::Local);
         let at = CutError::at(&target);
         let status = status_now(&self.datapath).map_err(&at)?;
         journal.cuts.retain(|cut| cut.id != *id);
         journal.forget_expired(BootInstant::now());
         // An incomplete datapath was being removed, because no cut was to be left in it.
-        if journal.cuts.is_empty() || !whole {
+        if journal.cuts.is_empty() && !Datapath::stays_without_cuts() || !whole {
             // Packets pass as soon as the first program is detached. The counters were read before.
             self.datapath.clone().remove().map_err(&at)?;
         } else {

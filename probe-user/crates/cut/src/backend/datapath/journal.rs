@@ -88,6 +88,11 @@ pub struct CutRecord {
 }
 
 impl CutRecord {
+    /// Returns the counters of the rules whose packets a process holds.
+    pub(super) fn delaying_counters(&self) -> Vec<u32> {
+        self.rules.iter().filter(|record| record.rule.delay.is_some()).map(|record| record.counter).collect()
+    }
+
     /// Stores the results of probes on its own edges, and returns whether there were any. A probe with the same result as the last one on
     /// its edge only adds its packets to that one.
     pub fn note(&mut self, probes: &[EdgeProbe]) -> bool {

@@ -55,6 +55,11 @@ pub struct Datapath {
 }
 
 impl Datapath {
+    /// Returns whether the programs stay loaded for the next cut. In a sandbox they do, because its pins end with it.
+    fn stays_without_cuts() -> bool {
+        netsplit_host::isolation::is_isolated()
+    }
+
     /// Returns the datapath of the calling thread's network namespace, with the cuts in force. If there are none, it
     /// loads a new datapath.
     fn open_or_load(lock: &Lock) -> Result<(Self, CutList), DatapathError> {
@@ -64,7 +69,7 @@ impl Datapath {
             banks::check_version(&pins)?;
             let mut journal = banks::read_journal(&pins)?;
             journal.forget_expired(BootInstant::now());
-            if !journal.cuts.is_empty() {
+            if !journal.cuts.is_empty() || Self::stays_without_cuts() {
                 return Ok((Self { pins }, journal));
             }
         }
@@ -102,7 +107,7 @@ impl Datapath {
             }
             let datapath = Self { pins };
             let holds_no_cut = || datapath.journal().is_ok_and(|journal| journal.cuts.is_empty());
-            if datapath.is_whole() && !holds_no_cut() {
+            if datapath.is_whole() && (Self::stays_without_cuts() || !holds_no_cut()) {
                 continue;
             }
             if let Err(error) = datapath.remove() {

@@ -36,6 +36,7 @@ pub(super) enum Verb {
     DeleteRules = 8,
     DeleteSet = 11,
     AddElements = 12,
+    DeleteElements = 14,
     DeleteObject = 20,
 }
 
@@ -84,24 +85,55 @@ fn message(kind: u16, payload: &[u8]) -> Vec<u8> {
 
 /// Makes all changes in the calling thread's network namespace, or none.
 pub(super) fn commit(changes: &[Change]) -> Result<(), NftError> {
-    let subsystem = u32::from(SUBSYSTEM >> 8).to_be_bytes();
-    let mut bytes = message(BEGIN, &subsystem);
-    bytes.extend(changes.iter().flat_map(|change| &change.0));
-    bytes.extend(message(END, &subsystem));
-    send(&bytes).map_err(|error| NftError::Refused { doing: "change its rules", said: error.to_string() })
+    Transactions::open()?.commit(changes)
 }
 
-/// The kernel does the work within the call that sends it, and answers only with errors.
-fn send(bytes: &[u8]) -> io::Result<()> {
-    let socket = Socket::new(NETLINK_NETFILTER)?;
-    socket.send_to(bytes, &SocketAddr::new(0, 0), 0)?;
-    socket.set_nonblocking(true)?;
-    match socket.recv_from_full() {
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(()),
-        Err(error) => Err(error),
-        Ok((answer, _)) => {
+/// A socket for the transactions of one network namespace. If one has deleted something, closing the socket takes milliseconds.
+#[derive(Debug)]
+pub(super) struct Transactions(Socket);
+
+impl Transactions {
+    /// Opens it in the calling thread's network namespace.
+    pub(super) fn open() -> Result<Self, NftError> {
+        let socket = Socket::new(NETLINK_NETFILTER).map_err(refused)?;
+        socket.set_nonblocking(true).map_err(refused)?;
+        Ok(Self(socket))
+    }
+
+    /// Makes all changes, or none.
+    pub(super) fn commit(&self, changes: &[Change]) -> Result<(), NftError> {
+        let subsystem = u32::from(SUBSYSTEM >> 8).to_be_bytes();
+        let mut bytes = message(BEGIN, &subsystem);
+        for change in changes {
+            bytes.extend_from_slice(&change.0);
+        }
+        bytes.extend(message(END, &subsystem));
+        self.send(&bytes).map_err(refused)
+    }
+
+    /// Removes all IPv4 entries of connection tracking.
+    pub(super) fn forget_connections(&self) -> Result<(), NftError> {
+        /// `NFNL_SUBSYS_CTNETLINK` and `IPCTNL_MSG_CT_DELETE`.
+        const DELETE_CONNECTIONS: u16 = (1 << 8) | 2;
+        self.send(&message(DELETE_CONNECTIONS, &[2, 0, 0, 0])).map_err(refused)
+    }
+
+    /// The kernel does the work within the call that sends it, and answers only with errors. Returns the first.
+    fn send(&self, bytes: &[u8]) -> io::Result<()> {
+        self.0.send_to(bytes, &SocketAddr::new(0, 0), 0)?;
+        let mut outcome = Ok(());
+        loop {
+            let answer = match self.0.recv_from_full() {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return outcome,
+                received => received?.0,
+            };
             let code = answer.get(HEADER..).and_then(<[u8]>::first_chunk).map(|it| -i32::from_ne_bytes(*it));
-            Err(io::Error::from_raw_os_error(code.unwrap_or(libc::EPROTO)))
+            outcome = outcome.and(Err(io::Error::from_raw_os_error(code.unwrap_or(libc::EPROTO))));
         }
     }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn refused(error: io::Error) -> NftError {
+    NftError::Refused { doing: "change its rules", said: error.to_string() }
 }

@@ -324,6 +324,7 @@ impl NamespaceLock for Lock {
             rules,
             open: if needs_sockets { process::open_sockets() } else { Vec::new() },
             record: None,
+            replaces: None,
         }))
     }
 
@@ -350,6 +351,7 @@ struct PreparedTable {
     open: Vec<OpenSocket>,
     surroundings: Surroundings,
     record: Option<NftCutRecord>,
+    replaces: Option<CutId>,
 }
 
 /// How long nft may take to put a cut in force before the lease must be corrected.
@@ -363,7 +365,7 @@ impl PreparedTable {
         let known = &self.known;
         let attempt = |record: &NftCutRecord| {
             let written = BootInstant::now();
-            nft(&script::apply(known, record, written)?).map(|()| written)
+            nft(&script::apply(known, record, self.replaces.as_ref(), written)?).map(|()| written)
         };
         let done = within(&self.node.target, || match attempt(record) {
             Err(NftError::Refused { .. })
@@ -391,6 +393,11 @@ impl PreparedTable {
 impl PreparedNode for PreparedTable {
     /// Lets the kernel check the transaction, if other nodes rely on it. That of a single node is whole or absent anyway.
     fn stage(&mut self, stamp: &Stamp) -> Result<(), CutError> {
+        // The controller reverts the replaced cut on such a node afterwards.
+        if self.rules.is_empty() {
+            return Ok(());
+        }
+        self.replaces.clone_from(&stamp.replaces);
         self.record = Some(NftCutRecord {
             open: std::mem::take(&mut self.open),
             surroundings: std::mem::take(&mut self.surroundings),

@@ -5,7 +5,7 @@ use std::{fs, process::Command};
 use nftables::types::{NfChainPolicy, NfChainType, NfHook};
 
 use super::{
-    listing, netlink,
+    listing, netlink, sandbox,
     script::{TABLE, TRACKED},
     table::{nft, search_path},
 };
@@ -27,6 +27,7 @@ pub(super) fn filters_output() -> bool {
         // An earlier chain cannot know that an answer is `RELATED`.
         Ok(chains) => chains.iter().any(|chain| {
             chain.table != TABLE
+                && chain.table != sandbox::TABLE
                 && chain._type != Some(NfChainType::NAT)
                 && chain.prio >= Some(TRACKED)
                 && matches!(chain.hook, Some(NfHook::Output | NfHook::Postrouting))
@@ -108,6 +109,10 @@ pub(in crate::backend) fn read_nat() -> Option<Nat> {
         tables.push(None);
     }
     for (family, name) in listed.unwrap_or_default() {
+        // A sandbox's own NAT changes no port, and gives each packet the addresses of its nodes.
+        if name == sandbox::TABLE {
+            continue;
+        }
         // nft reads its arguments as commands, and the name comes from another program.
         let is_word = name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-./".contains(letter));
         let mut text = None;

@@ -12,7 +12,7 @@ use rtnetlink::packet_core::{
     NetlinkHeader, NetlinkMessagePayload, NlasIterator,
 };
 
-use super::{NftError, script::TABLE};
+use super::{NftError, sandbox, script::TABLE};
 use crate::backend::CounterSum;
 use netsplit_host::netlink::ask_of;
 
@@ -107,7 +107,11 @@ pub(super) fn family_number(family: &str) -> u8 {
 
 /// Returns the objects of a kind in netsplit's table of one family. `more` has further attributes of the request.
 fn of_table(kind: u16, family: &str, more: &[u8]) -> Result<Vec<Vec<u8>>, NftError> {
-    let attributes = [&name(1, TABLE), more].concat();
+    of_named_table(kind, family, TABLE, more)
+}
+
+fn of_named_table(kind: u16, family: &str, table: &str, more: &[u8]) -> Result<Vec<Vec<u8>>, NftError> {
+    let attributes = [&name(1, table), more].concat();
     let answers = match ask_of(
         NETLINK_NETFILTER,
         Message { kind, family: family_number(family), attributes },
@@ -116,7 +120,7 @@ fn of_table(kind: u16, family: &str, more: &[u8]) -> Result<Vec<Vec<u8>>, NftErr
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         other => other.map_err(NftError::Tables)?,
     };
-    Ok(answers.into_iter().map(|it| it.attributes).filter(|it| text_at(it, &[1]) == TABLE).collect())
+    Ok(answers.into_iter().map(|it| it.attributes).filter(|it| text_at(it, &[1]) == table).collect())
 }
 
 fn text_at(attributes: &[u8], path: &[u16]) -> String {
@@ -148,7 +152,7 @@ pub(super) fn foreign_tables() -> Result<Vec<String>, NftError> {
     Ok(all(TABLES)?
         .iter()
         .filter_map(|it| at(&it.attributes, &[1]).map(text))
-        .filter(|it| it != TABLE)
+        .filter(|it| it != TABLE && it != sandbox::TABLE)
         .collect())
 }
 
@@ -240,20 +244,28 @@ pub(super) struct KernelElement {
     pub(super) key: Vec<u8>,
     /// The packets of its counter. 0 if it has none.
     pub(super) packets: u64,
+    pub(super) bytes: u64,
     pub(super) comment: Option<String>,
 }
 
 /// Returns the elements of one of netsplit's sets, or none if there is no such set.
 pub(super) fn elements(family: &str, set: &str) -> Result<Vec<KernelElement>, NftError> {
+    elements_in(family, TABLE, set)
+}
+
+/// Does the same for a set of any table.
+pub(super) fn elements_in(family: &str, table: &str, set: &str) -> Result<Vec<KernelElement>, NftError> {
+    // `NFTA_SET_ELEM_EXPR` has `NFTA_EXPR_DATA`, and that has `NFTA_COUNTER_BYTES` and `NFTA_COUNTER_PACKETS`.
+    let count = |attributes: &[u8], number| {
+        at(attributes, &[7, 2, number]).and_then(<[u8]>::first_chunk).map_or(0, |it| u64::from_be_bytes(*it))
+    };
     let element = |attributes: &[u8]| KernelElement {
         key: at(attributes, &[1, 1]).unwrap_or_default().to_vec(),
-        // `NFTA_SET_ELEM_EXPR` has `NFTA_EXPR_DATA`, and that has `NFTA_COUNTER_PACKETS`.
-        packets: at(attributes, &[7, 2, 2])
-            .and_then(<[u8]>::first_chunk)
-            .map_or(0, |it| u64::from_be_bytes(*it)),
+        bytes: count(attributes, 1),
+        packets: count(attributes, 2),
         comment: at(attributes, &[6]).and_then(comment),
     };
-    let answers = of_table(ELEMENTS, family, &name(2, set))?;
+    let answers = of_named_table(ELEMENTS, family, table, &name(2, set))?;
     Ok(answers
         .iter()
         .flat_map(|answer| each(answer, 3))

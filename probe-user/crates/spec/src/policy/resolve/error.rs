@@ -170,8 +170,9 @@ impl Why {
             }
             Self::OnlyItself { .. } => "name other peers; for what a node sends to itself, set loopback = true",
             Self::NeedsSender { .. } => {
-                "cut a node's own ports from everyone: a rule with ports = [\"postgres\", \"patroni\"] and loopback = true, without `peers`. \
-                 For its outgoing connections, name all nodes of the host in `node`, and write `process` with a unit or cgroup that only it has. A lab gives each node a network of its own"
+                "start the nodes in `netsplit sandbox`, which gives each a network of its own. Or cut a node's own ports from everyone: a rule with \
+                 `ports` and loopback = true, without `peers`. For its outgoing connections, name all nodes of the host in `node`, and write \
+                 `process` with a unit or cgroup that only it has"
             }
             Self::SharedLoopback { .. } => "set loopback = true and leave `peers` out; the rule then also hits the node's connections to itself",
             Self::PortOfOther { .. } => "write \"postgres\" or \"patroni\", which mean each node's own port, or name all nodes of the host in `node` for a port of the host",
@@ -185,7 +186,7 @@ impl Why {
             Self::UnknownPort { known, .. } if !known.is_empty() => {
                 return format!("write a number, or a name from `ports` in [system]: {}", known.join(", "));
             }
-            Self::UnknownPort { .. } => "write a number such as 5432, or give the port its name in `ports` of [system]",
+            Self::UnknownPort { .. } => "write its number, or give the port its name in `ports` of [system]",
             Self::UnknownStore => {
                 "run `netsplit discover --force`, or add [store] with endpoints = [\"ADDRESS:PORT\"]"
             }

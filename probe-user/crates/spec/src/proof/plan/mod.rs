@@ -14,11 +14,11 @@ use crate::{
     policy::{CLIENT_PORTS, NodePlan, Plan, PlannedRule, PortRange, Protocol, part_of},
 };
 
-/// The port to probe for a rule without ports, if no inventory gives a better one.
-const ANY_PORT: u16 = 5432;
+/// The port to probe for a rule without ports, if no inventory gives a better one: discard (RFC 863).
+const ANY_PORT: u16 = 9;
 
-/// The port to probe for a rule without ports, if an earlier cut decides the packets for the usual one: discard (RFC 863).
-const SPARE_PORT: u16 = 9;
+/// The port to probe for a rule without ports, if an earlier cut decides the packets for the usual one: echo (RFC 862).
+const SPARE_PORT: u16 = 7;
 
 /// How often `apply --prove` tries a connection through a rule that hits only some. A loss of 5 % misses all of them once in 28,000 times.
 pub(super) const MANY_TRIES: u32 = 200;

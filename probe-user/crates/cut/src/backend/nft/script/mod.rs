@@ -76,9 +76,15 @@ pub(super) fn observers_counter(id: &CutId, place: u32) -> String {
     format!("observed_{id}_{place}")
 }
 
-/// Puts a cut in force, and removes those that have expired.
-pub(super) fn apply(known: &Known, record: &NftCutRecord, now: BootInstant) -> Result<String, NftError> {
-    let (over, live): (Vec<_>, Vec<_>) = known.records.iter().partition(|known| known.is_over(now));
+/// Puts a cut in force, and removes the one that it replaces, and those that have expired.
+pub(super) fn apply(
+    known: &Known,
+    record: &NftCutRecord,
+    replaces: Option<&CutId>,
+    now: BootInstant,
+) -> Result<String, NftError> {
+    let ends = |known: &&NftCutRecord| known.is_over(now) || replaces == Some(&known.cut.id);
+    let (over, live): (Vec<_>, Vec<_>) = known.records.iter().partition(ends);
     let all: Vec<_> = live.into_iter().chain([record]).collect();
     let mut text = shared(&all, record.layout)
         + &cut(record, now)?

@@ -26,7 +26,7 @@ fn second() -> NftCutRecord {
 
 /// Returns what nft lists after the script, with the chains that the script adds.
 fn after(known: &Known, record: &NftCutRecord) -> Known {
-    let script = apply(known, record, NOW).unwrap();
+    let script = apply(known, record, None, NOW).unwrap();
     let mut after = known.clone();
     after.records.push(record.clone());
     let mut family = "inet".to_owned();
@@ -67,7 +67,7 @@ fn lines(commands: &[nftables::schema::NfCmd<'_>]) -> String {
 
 #[test]
 fn the_ruleset_of_a_policy() {
-    let script = apply(&Known::default(), &first(), NOW).unwrap();
+    let script = apply(&Known::default(), &first(), None, NOW).unwrap();
     // The journal is in Base64. Other tests check its content.
     let shown: Vec<_> = script
         .lines()
@@ -79,7 +79,7 @@ fn the_ruleset_of_a_policy() {
 #[test]
 fn a_second_cut_leaves_the_firsts_leases_counters_and_chains_alone() {
     let known = after(&Known::default(), &first());
-    let script = apply(&known, &second(), NOW).unwrap();
+    let script = apply(&known, &second(), None, NOW).unwrap();
     let touched: Vec<_> = script.lines().filter(|line| line.contains("c3f9a1")).collect();
     let calls = [("inet", "in"), ("inet", "out"), ("netdev", "egress")].map(|(family, hook)| {
         ["", "_later"].map(|kind| {
@@ -98,7 +98,7 @@ fn a_second_cut_leaves_the_firsts_leases_counters_and_chains_alone() {
 #[test]
 fn the_next_cut_removes_one_that_has_expired() {
     let known = after(&Known::default(), &first());
-    let script = apply(&known, &second(), BootInstant { ns: 61_500_000_000 }).unwrap();
+    let script = apply(&known, &second(), None, BootInstant { ns: 61_500_000_000 }).unwrap();
     for gone in [
         "delete chain inet netsplit cut_c3f9a1_in",
         "delete chain netdev netsplit cut_c3f9a1_egress",
@@ -115,7 +115,7 @@ fn the_next_cut_removes_one_that_has_expired() {
 #[test]
 fn existing_hooks_are_used_and_not_created_again() {
     let known = after(&Known::default(), &first());
-    let script = apply(&known, &second(), NOW).unwrap();
+    let script = apply(&known, &second(), None, NOW).unwrap();
     // If `revert --all` has removed the hook meanwhile, nft refuses the script.
     assert!(
         script.contains(
@@ -171,7 +171,7 @@ fn only_the_journal_is_written_again() {
 #[test]
 fn old_kernels_get_the_hooks_of_the_ip_layer_and_one_table() {
     let old = |record| NftCutRecord { layout: Layout { prerouting: true, postrouting: true }, ..record };
-    let script = apply(&Known::default(), &old(first()), NOW).unwrap();
+    let script = apply(&Known::default(), &old(first()), None, NOW).unwrap();
     for line in [
         "add chain inet netsplit arriving { type filter hook prerouting priority -500; policy accept; }",
         "add rule inet netsplit arriving goto parse_in",
@@ -189,7 +189,7 @@ fn old_kernels_get_the_hooks_of_the_ip_layer_and_one_table() {
 /// nft 1.0.6 crashes on such a set of nft 1.1.3.
 #[test]
 fn no_set_has_a_plain_type() {
-    let script = apply(&Known::default(), &first(), NOW).unwrap() + &process::make_sets(0, "hits", &[]);
+    let script = apply(&Known::default(), &first(), None, NOW).unwrap() + &process::make_sets(0, "hits", &[]);
     let sets: Vec<_> = script.lines().filter(|line| line.starts_with("add set")).collect();
     assert!(sets.len() > 8, "{script}");
     assert!(sets.iter().all(|set| set.contains("{ typeof ") || set.contains(" . ")), "{sets:#?}");

@@ -6,6 +6,7 @@ mod shape;
 use std::fmt;
 
 use fault::Fault;
+use shape::TopologyOptions;
 
 use super::{
     address, except, lines, port, rule, shadow,
@@ -16,7 +17,7 @@ use super::{
 use crate::{
     document::{Problem, Problems, Rejected, Span},
     policy::{
-        Action, Direction, Flows, Policy, Protocol, Role, Rule, SparedInterfaces, Topology,
+        Action, Direction, Flows, Policy, Protocol, Role, Rule, SparedInterfaces, Terms, Topology,
         narrow::Narrowing, terms::Draft,
     },
 };
@@ -26,7 +27,10 @@ const HEADING: &str = "One rule or topology instead of a policy";
 /// The options for one rule. A missing option means the same as a missing key in a file. The argument group is called `rule`, for
 /// others to conflict with.
 #[derive(Debug, clap::Args)]
-#[group(id = "rule", multiple = true)]
+#[group(id = "rule", multiple = true, args = [
+    "iptables", "topology", "action", "delay", "jitter", "rate", "loss", "pull_cable", "reject_with", "ports", "peer_ports", "peers",
+    "addresses", "direction", "protocol", "flows", "with", "close_sockets", "loopback", "interfaces",
+])]
 pub struct RuleOptions {
     /// A line of iptables or ip6tables, such as '-A INPUT -p tcp --dport 5432 -j DROP', instead of the other options; repeat it for
     /// more lines
@@ -35,12 +39,8 @@ pub struct RuleOptions {
         "interfaces", "delay", "jitter", "rate", "loss", "pull_cable",
     ])]
     iptables: Vec<String>,
-    /// Partition the nodes of --cluster: `edge a b`, `isolate a`, `split a b,c`, `one-way a b,c` (from a to these), `bridge a b c` (only b
-    /// reaches both sides), `ring`, or `majority a` (with a in it). It cuts all addresses of the nodes, and every protocol
-    /// unless ports or another option mean TCP
-    #[arg(long, value_names = ["KIND", "NODES"], num_args = 1.., action = clap::ArgAction::Set, help_heading = HEADING,
-        conflicts_with_all = ["iptables", "peers", "addresses", "direction"])]
-    topology: Vec<String>,
+    #[command(flatten)]
+    topology: TopologyOptions,
     /// What happens to packets
     #[arg(long, value_enum, help_heading = HEADING)]
     action: Option<Action>,
@@ -107,7 +107,7 @@ impl RuleOptions {
     }
 
     fn is_topology(&self) -> bool {
-        !self.topology.is_empty()
+        self.topology.is_given()
     }
 
     fn policy_of_lines(&self) -> Result<Policy, Rejected> {
@@ -121,25 +121,38 @@ impl RuleOptions {
         problems.conclude_words("the command line", &text, policy)
     }
 
-    /// Returns a policy with these options: a topology, or a rule on the node `local`. Problems point at the options.
+    /// Returns a policy with these options: topologies, or a rule on the node `local`. Problems point at the options.
     pub fn policy(&self) -> Result<Policy, Rejected> {
         if self.has_lines() {
             return self.policy_of_lines();
         }
-        let shape = shape::read(&self.topology)?;
+        let shapes = self.topology.shapes()?;
         let mut policy = Policy::default();
         for (origin, fault) in self.faults()?.into_iter().enumerate() {
             let (line, rule) = self.rule(origin, fault)?;
             policy.description = line;
-            match shape.clone() {
-                Some(shape) => {
-                    let Rule { terms, may_be_idle, .. } = rule;
-                    policy.topologies.push(Topology { shape, terms, may_be_idle });
-                }
-                None => policy.rules.push(rule),
+            for shape in &shapes {
+                let terms = Terms { origin: policy.topologies.len(), ..rule.terms.clone() };
+                policy.topologies.push(Topology {
+                    shape: shape.clone(),
+                    terms,
+                    may_be_idle: rule.may_be_idle,
+                });
+            }
+            if shapes.is_empty() {
+                policy.rules.push(rule);
             }
         }
         Ok(policy)
+    }
+
+    /// Adds `--action drop`, unless an option says what happens to the packets.
+    pub fn drop_by_default(&mut self) {
+        if self.action.is_none()
+            && self.faults().is_ok_and(|faults| faults.iter().all(|it| it.action.is_none()))
+        {
+            self.action = Some(Action::Drop);
+        }
     }
 
     /// Says which packets pass only because an option is missing.
@@ -196,7 +209,7 @@ impl RuleOptions {
         let Fault { action, narrowing, delay, except, .. } = fault;
         let mut line = Line { text: String::new(), problems };
         if self.is_topology() {
-            line.word(&shape::as_typed(&self.topology), " ");
+            line.word(&self.topology.as_typed(), " ");
         }
         let mut named = self.action.map(|action| line.choice("--action", Some(action), action).span);
         for option in self.link_options() {

@@ -1,18 +1,68 @@
 //! Reads `--topology KIND NODES…`. It writes the keys that a file would have, and gives them to the reader of files.
 
-use super::super::topology;
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+use super::{super::topology, HEADING};
 use crate::{
     document::{self, Problem, Problems, Rejected, list_of},
     policy::{Shape, ShapeKind},
 };
 
-pub(super) fn as_typed(words: &[String]) -> String {
+const OPTION: &str = "topology";
+
+const HELP: &str = "Partition the nodes of --cluster or of a sandbox: `edge a b`, `isolate a`, `split a b,c`, `one-way a b,c` (from a to these), \
+    `bridge a b c` (only b reaches both sides), `ring`, or `majority a` (with a in it); repeat it for more. It cuts all addresses of the \
+    nodes, and every protocol unless ports or another option mean TCP";
+
+/// The words of each `--topology`. clap's derive would join them into one list.
+#[derive(Debug)]
+pub(super) struct TopologyOptions(Vec<Vec<String>>);
+
+impl clap::Args for TopologyOptions {
+    fn augment_args(command: Command) -> Command {
+        let option = Arg::new(OPTION).long(OPTION).value_names(["KIND", "NODES"]).num_args(1..);
+        let option = option.action(ArgAction::Append).help(HELP).help_heading(HEADING);
+        command.arg(option.conflicts_with_all(["iptables", "peers", "addresses", "direction"]))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl clap::FromArgMatches for TopologyOptions {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let each = matches.get_occurrences::<String>(OPTION).into_iter().flatten();
+        Ok(Self(each.map(|words| words.cloned().collect()).collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+impl TopologyOptions {
+    pub(super) fn is_given(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    pub(super) fn as_typed(&self) -> String {
+        self.0.iter().map(|words| as_typed(words)).collect::<Vec<_>>().join(" ")
+    }
+
+    pub(super) fn shapes(&self) -> Result<Vec<Shape>, Rejected> {
+        self.0.iter().map(|words| read(words)).collect()
+    }
+}
+
+fn as_typed(words: &[String]) -> String {
     format!("--topology {}", words.join(" "))
 }
 
-/// Returns `None` if the option is not given.
-pub(super) fn read(words: &[String]) -> Result<Option<Shape>, Rejected> {
-    let Some((kind, sides)) = words.split_first() else { return Ok(None) };
+/// clap ensures that there is at least one word.
+fn read(words: &[String]) -> Result<Shape, Rejected> {
+    let (kind, sides) = (&words[0], &words[1..]);
     let (line, problems) = (as_typed(words), Problems::default());
     let keys = kind_and_keys(kind, sides)
         .map_err(|problem| problems.report(problem.at((0, line.len()).into(), "here")));
@@ -20,7 +70,7 @@ pub(super) fn read(words: &[String]) -> Result<Option<Shape>, Rejected> {
     document::read("--topology", &keys, |table| {
         let shape = topology::shape(&table, kind);
         table.finish();
-        shape.map(Some)
+        shape
     })
 }
 

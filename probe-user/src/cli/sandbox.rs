@@ -1,6 +1,8 @@
 //! `netsplit sandbox`, and what the other verbs do in one.
 
-use std::{ffi::OsString, os::unix::process::CommandExt, path::Path, process::Command};
+use std::{
+    env, ffi::OsString, fs, os::unix::process::CommandExt, path::Path, process::Command, time::Duration,
+};
 
 use miette::{IntoDiagnostic, WrapErr};
 
@@ -9,9 +11,13 @@ use crate::{
     agents::{refused, this_machine},
     error::HostCannot,
 };
-use netsplit_host::isolation;
+use netsplit_base::clock::wait_until;
+use netsplit_host::{arguments, isolation, pids};
 use netsplit_sandbox::{Described, SandboxClient, SandboxRequest, SandboxServer, VARIABLE};
 use netsplit_spec::{cluster::Inventory, policy::Policy};
+
+/// How long a cut waits for nodes that are starting.
+const LONGEST_START: Duration = Duration::from_secs(30);
 
 /// Run a command in a private network, in which it can partition its own processes. Needs no root.
 ///
@@ -64,6 +70,7 @@ pub(super) fn inventory(file: &Path, policy: &Policy) -> miette::Result<Option<I
         help = "write a node's name in place of the role, as in `--topology isolate a --action drop`",
         "the policy names a role, such as `@leader`, but the nodes of a sandbox have none"
     );
+    wait_until(LONGEST_START, Duration::from_millis(5), || !is_a_node_starting());
     if file.exists() {
         return Ok(Some(Inventory::load(file)?));
     }
@@ -75,13 +82,23 @@ pub(super) fn inventory(file: &Path, policy: &Policy) -> miette::Result<Option<I
     Ok(None)
 }
 
+/// Returns whether a `netsplit node` has not started its program yet. A script may cut right after `netsplit node … &`, and a topology must
+/// not leave that node out.
+fn is_a_node_starting() -> bool {
+    let own = env::current_exe().ok();
+    let is_node = |pid: u32| {
+        arguments(pid).iter().skip(1).find(|word| !word.starts_with('-')).is_some_and(|verb| verb == "node")
+    };
+    pids().any(|pid| fs::read_link(format!("/proc/{pid}/exe")).ok() == own && is_node(pid))
+}
+
 /// In a sandbox, names each server that the other nodes do not reach.
 pub(super) fn say_unreachable_servers() -> miette::Result<()> {
     let Some(sandbox) = SandboxClient::of_this_process() else { return Ok(()) };
     let described: Described = sandbox.send(&SandboxRequest::Describe).map_err(refused)?;
     for node in &described.nodes {
         for server in &node.unreachable {
-            say(&format!("{}: {server}", node.name));
+            say(&format!("{}: {}", node.name, server.message));
         }
     }
     Ok(())

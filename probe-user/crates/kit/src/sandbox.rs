@@ -64,8 +64,12 @@ impl Sandbox {
                 program.display()
             )));
         }
-        let child = self
-            .command(node, ports)?
+        let declared: Declared =
+            self.send(&SandboxRequest::Node { name: node.to_owned(), ports: ports.to_vec() })?;
+        if declared.created {
+            self.created.push(node.to_owned());
+        }
+        let child = command_of(&declared)
             .args(words)
             .stdin(Stdio::null())
             .spawn()
@@ -75,16 +79,9 @@ impl Sandbox {
         Ok(pid)
     }
 
-    /// Returns a command that runs its arguments in a node, such as a client whose output the test reads. Creates the node if it is new.
-    pub fn command(&mut self, node: &str, ports: &[u16]) -> Result<Command, Error> {
-        let declared: Declared =
-            self.send(&SandboxRequest::Node { name: node.to_owned(), ports: ports.to_vec() })?;
-        if declared.created {
-            self.created.push(node.to_owned());
-        }
-        let mut command = Command::new(&declared.command[0]);
-        command.args(&declared.command[1..]);
-        Ok(command)
+    /// Returns a command that runs its arguments in a node that exists, such as a client that has to meet the node's cuts.
+    pub fn command(&self, node: &str) -> Result<Command, Error> {
+        Ok(command_of(&self.send(&SandboxRequest::Command { name: node.to_owned() })?))
     }
 
     /// Kills all processes of a node with SIGKILL, and waits for their end. The node keeps its ports and its cuts.
@@ -127,6 +124,12 @@ impl Sandbox {
     fn send<T: DeserializeOwned>(&self, request: &SandboxRequest) -> Result<T, Error> {
         self.client.send(request).map_err(|refused| Error::of(&refused))
     }
+}
+
+fn command_of(node: &Declared) -> Command {
+    let mut command = Command::new(&node.command[0]);
+    command.args(&node.command[1..]);
+    command
 }
 
 fn owned(words: &[&str]) -> Vec<String> {

@@ -1,7 +1,6 @@
 //! The requests to a sandbox, and its answers. `docs/reference/details/sandbox.md` describes them for other languages.
 
 use std::{
-    fmt,
     net::{Ipv4Addr, SocketAddr},
     path::PathBuf,
 };
@@ -24,6 +23,8 @@ pub enum SandboxRequest {
         #[serde(default)]
         ports: Vec<u16>,
     },
+    /// Answer: [`Declared`], for a node that exists.
+    Command { name: String },
     /// Send a signal to all processes of a node. With SIGKILL, which is the default, wait until they have ended.
     Kill { name: String, signal: Option<i32> },
     /// Kill a node's processes, and free its name and its ports.
@@ -79,6 +80,8 @@ pub struct UnreachableServer {
     pub protocol: String,
     pub address: SocketAddr,
     pub why: WhyUnreachable,
+    /// The same in words, with the fix.
+    pub message: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -88,24 +91,6 @@ pub enum WhyUnreachable {
     Undeclared,
     /// It listens on a loopback address other than 127.0.0.1.
     OtherLoopback,
-}
-
-impl fmt::Display for UnreachableServer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (protocol, address, port) = (self.protocol.to_uppercase(), self.address, self.address.port());
-        match self.why {
-            WhyUnreachable::Undeclared => write!(
-                f,
-                "no other node reaches its {protocol} server at 127.0.0.1:{port}, because the port is not declared; add {port} to the node's ports"
-            ),
-            WhyUnreachable::OtherLoopback => {
-                write!(
-                    f,
-                    "no other node reaches its {protocol} server, because it listens only on {address}; let it listen on 127.0.0.1"
-                )
-            }
-        }
-    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -166,6 +166,12 @@ pub trait NamespaceLock: Sync {
         options: BackendOptions,
     ) -> Result<Box<dyn PreparedNode + 'lock>, CutError>;
 
+    /// Prepares nodes from any namespace, if earlier cuts have left all that their rules need. The rules must be those of a
+    /// [`PeerCut`](super::PeerCut). It looks at no interface, so only a sandbox can rely on it.
+    fn prepare_again<'lock>(&'lock self, _nodes: &[NodePlan]) -> Option<Vec<Box<dyn PreparedNode + 'lock>>> {
+        None
+    }
+
     /// Separates nodes that an earlier commit has joined, so that nodes can [join](PreparedNode::join) again.
     fn separate(&self) -> Result<(), CutError> {
         Ok(())

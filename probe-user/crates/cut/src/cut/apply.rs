@@ -206,13 +206,17 @@ fn stage_nodes(
     Ok(())
 }
 
-/// Puts a plan in force on the nodes of a sandbox, by eBPF. They have no SSH session and no NAT of other programs, so it only prepares
-/// and commits them. It closes no socket, and does not read the cut back.
+/// Puts a plan in force on the nodes of a sandbox, by TC. Each node's part is a [`PeerCut`](crate::backend::PeerCut), or has no rules.
+///
+/// The nodes have no SSH session and no NAT of other programs, so it only prepares and commits them. It does not read the cut back.
 pub fn apply_in_sandbox(request: &CutRequest, id: &CutId) -> Result<(), CutError> {
-    let mut request = request.clone();
+    let mut request = CutRequest { choice: BackendChoice::Tc, ..request.clone() };
     request.plan.settle_seeds(|| fastrand::u32(..).into());
     let lock = enforcer(BackendChoice::Tc).lock(&[])?;
-    let mut ready = prepare(lock.as_ref(), &request)?;
+    let mut ready = match lock.prepare_again(&request.plan.nodes) {
+        Some(ready) => ready,
+        None => prepare(lock.as_ref(), &request)?,
+    };
     let stamp = stamp_of(&request, id.clone(), BootInstant::now());
     if let Err(error) = stage_nodes(&mut ready, lock.as_ref(), &stamp, false) {
         abandon(ready);

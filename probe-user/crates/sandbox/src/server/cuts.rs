@@ -86,7 +86,7 @@ impl SandboxCuts {
         let parts: Option<Vec<_>> = parts.map(|node| Some((&node.target, PeerCut::of_node(node)?))).collect();
         let has_ebpf = *self.has_ebpf.get_or_insert_with(|| why_nft().is_none());
         match parts {
-            Some(_) if has_ebpf && request.choice != BackendChoice::Nft => {
+            Some(_) if has_ebpf && matches!(request.choice, BackendChoice::Auto | BackendChoice::Tc) => {
                 match apply_in_sandbox(&request, id) {
                     Ok(()) => return Ok(EnforcedBy::Datapaths),
                     // The agent tries nft, and says why.

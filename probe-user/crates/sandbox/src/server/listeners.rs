@@ -70,13 +70,23 @@ fn unreachable(
             Some(address) => (Some(address), WhyUnreachable::Undeclared),
             None => (addresses.first(), WhyUnreachable::OtherLoopback),
         };
-        found.extend(address.map(|&address| UnreachableServer {
-            protocol: protocol.to_owned(),
-            address,
-            why,
-        }));
+        found.extend(address.map(|&address| described(protocol, address, why)));
     }
     found.into_iter().collect()
+}
+
+fn described(protocol: &str, address: SocketAddr, why: WhyUnreachable) -> UnreachableServer {
+    let (server, port) =
+        (format!("no other node reaches its {} server", protocol.to_uppercase()), address.port());
+    let message = match why {
+        WhyUnreachable::Undeclared => format!(
+            "{server} at 127.0.0.1:{port}, because the port is not declared; add {port} to the node's ports"
+        ),
+        WhyUnreachable::OtherLoopback => {
+            format!("{server}, because it listens only on {address}; let it listen on 127.0.0.1")
+        }
+    };
+    UnreachableServer { protocol: protocol.to_owned(), address, why, message }
 }
 
 #[cfg(test)]

@@ -24,8 +24,8 @@ use crate::{
 use cuts::SandboxCuts;
 use netsplit_base::{errors::in_a_line, private::Owner, threads::lock};
 use netsplit_protocol::agent::{Agent, RefusalReason, Refused};
-use nodes::Nodes;
 pub use nodes::node_target;
+use nodes::{Nodes, SandboxNode};
 use options::OptionReader;
 
 /// The sandbox's folder. Each sandbox has a `/run` of its own.
@@ -131,15 +131,10 @@ impl SandboxServer {
             }
             SandboxRequest::Node { name, ports } => {
                 let created = nodes.get(&name).is_err();
-                let address = nodes.declare(&name, &ports)?;
-                let command = vec![
-                    self.program.to_string_lossy().into_owned(),
-                    "node".to_owned(),
-                    name,
-                    "--".to_owned(),
-                ];
-                in_json(&Declared { address, created, command })
+                nodes.declare(&name, &ports)?;
+                in_json(&self.declared(nodes.get(&name)?, created))
             }
+            SandboxRequest::Command { name } => in_json(&self.declared(nodes.get(&name)?, false)),
             SandboxRequest::Kill { name, signal } => {
                 nodes.get(&name)?.signal(signal)?;
                 in_json(&EmptyAnswer {})
@@ -171,6 +166,11 @@ impl SandboxServer {
             }
             SandboxRequest::Agent { .. } => unreachable!("it was answered above"),
         }
+    }
+
+    fn declared(&self, node: &SandboxNode, created: bool) -> Declared {
+        let command = [&self.program.to_string_lossy(), "node", &node.name, "--"].map(str::to_owned);
+        Declared { address: node.address, created, command: command.into() }
     }
 }
 

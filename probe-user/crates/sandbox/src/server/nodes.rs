@@ -59,12 +59,12 @@ pub(super) struct SandboxNode {
     pub(super) name: String,
     pub(super) target: Target,
     pub(super) table: SandboxTable,
-    address: Ipv4Addr,
+    pub(super) address: Ipv4Addr,
     ports: BTreeSet<u16>,
 }
 
 pub(super) struct Nodes {
-    /// In the order of their creation.
+    /// In the order of their names, because programs that start side by side come in any order.
     all: Vec<SandboxNode>,
     own_table: SandboxTable,
     inventory_file: PathBuf,
@@ -127,8 +127,8 @@ impl Nodes {
         self.all.iter().zip(unreachable_servers(&each)).map(described).collect()
     }
 
-    /// Creates a node unless it exists, gives it the ports, and returns its address. After an error in the request, nothing has changed.
-    pub(super) fn declare(&mut self, name: &str, ports: &[u16]) -> Result<Ipv4Addr, Refused> {
+    /// Creates a node unless it exists, and gives it the ports. After an error in the request, nothing has changed.
+    pub(super) fn declare(&mut self, name: &str, ports: &[u16]) -> Result<(), Refused> {
         check_name(name)?;
         let mut new_ports = BTreeSet::new();
         for &port in ports {
@@ -165,7 +165,7 @@ impl Nodes {
             self.tables_beside(name).try_for_each(|table| table.lead_away(&leading)).map_err(&failed)?;
             self.all[place].ports.extend(new_ports);
         }
-        Ok(address)
+        Ok(())
     }
 
     /// Returns the tables of all networks but this node's.
@@ -192,9 +192,13 @@ impl Nodes {
             let _ = network::disconnect(&target);
             let _ = network::remove_namespace(&target);
         })?;
-        self.all.push(SandboxNode { name: name.to_owned(), target, table, address, ports: BTreeSet::new() });
+        let place = self.all.partition_point(|node| order_of(&node.name) < order_of(name));
+        self.all.insert(
+            place,
+            SandboxNode { name: name.to_owned(), target, table, address, ports: BTreeSet::new() },
+        );
         self.publish()?;
-        Ok(self.all.len() - 1)
+        Ok(place)
     }
 
     /// Connects a new namespace to the others, and to their ports.
@@ -310,6 +314,11 @@ impl SandboxNode {
     }
 }
 
+/// Sorts `n2` before `n10`.
+fn order_of(name: &str) -> (&str, usize, &str) {
+    (name.trim_end_matches(|letter: char| letter.is_ascii_digit()), name.len(), name)
+}
+
 fn check_name(name: &str) -> Result<(), Refused> {
     let has_plain_letters = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     // A resolver takes a number for an address.
@@ -373,11 +382,20 @@ fn rewrite(path: &Path, text: &str) -> io::Result<()> {
 }
 
 /// Returns the lines of `/etc/hosts` that make `localhost`, the machine's name, and its other names for 127.0.0.1 mean only that address.
+///
+/// Each name stands once, because a client tries each line.
 fn loopback_names(of_machine: &str, host_name: &str) -> String {
-    let mut text = format!("127.0.0.1 localhost\n127.0.0.1 {host_name}\n");
-    for line in of_machine.lines().filter(|line| line.split_whitespace().next() == Some("127.0.0.1")) {
-        text += line;
-        text.push('\n');
+    let mut names = vec![host_name];
+    for line in of_machine.lines() {
+        let mut words = line.split_whitespace().take_while(|word| !word.starts_with('#'));
+        if words.next() == Some("127.0.0.1") {
+            names.extend(words);
+        }
+    }
+    let mut text = "127.0.0.1 localhost\n".to_owned();
+    for name in BTreeSet::from_iter(names).into_iter().filter(|name| *name != "localhost") {
+        // Writing to a string cannot fail.
+        let _ = writeln!(text, "127.0.0.1 {name}");
     }
     text
 }
@@ -388,10 +406,11 @@ mod tests {
 
     #[test]
     fn only_the_names_of_127_0_0_1_stay() {
-        let of_machine = "127.0.0.1\tapp.test\n::1 localhost\n127.0.1.1 box\n10.0.0.5 a\n# 127.0.0.1 old";
+        let of_machine =
+            "127.0.0.1\tlocalhost app.test # mine\n::1 localhost\n127.0.1.1 box\n10.0.0.5 a\n# 127.0.0.1 old";
         assert_eq!(
             loopback_names(of_machine, "box"),
-            "127.0.0.1 localhost\n127.0.0.1 box\n127.0.0.1\tapp.test\n"
+            "127.0.0.1 localhost\n127.0.0.1 app.test\n127.0.0.1 box\n"
         );
     }
 

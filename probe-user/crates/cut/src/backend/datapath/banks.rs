@@ -1,6 +1,13 @@
 //! The two banks of tables, and the control word that says which of them packets use.
 
-use std::{collections::BTreeMap, fs, net::IpAddr, sync::LazyLock, thread, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    net::IpAddr,
+    sync::{LazyLock, atomic::Ordering},
+    thread,
+    time::Duration,
+};
 
 use aya::{
     Pod,
@@ -86,7 +93,10 @@ pub(super) fn set_recording(_lock: &Lock, pins: &Pins, recording: bool) -> Resul
 
 /// Returns the bank that packets use.
 pub(super) fn visible(pins: &Pins) -> Result<u32, DatapathError> {
-    let bank = control(pins)?.bank;
+    bank_in_use(pins, control(pins)?)
+}
+
+fn bank_in_use(pins: &Pins, Control { bank, .. }: Control) -> Result<u32, DatapathError> {
     let changed = bank & JOINED != 0 && has_started(starts_at(pins)?, BootInstant::now().ns);
     Ok((bank ^ u32::from(changed)) & 1)
 }
@@ -123,7 +133,8 @@ pub(super) fn join(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
 
 /// Makes the datapath independent of others again. Packets keep using the same bank. Returns whether it was joined.
 pub(super) fn leave(pins: &Pins) -> Result<bool, DatapathError> {
-    let (control, bank) = (control(pins)?, visible(pins)?);
+    let control = control(pins)?;
+    let bank = bank_in_use(pins, control)?;
     let joined = control.bank != bank;
     if joined {
         set_control(pins, Control { bank, ..control })?;
@@ -139,10 +150,12 @@ pub(super) fn stage(
     journal: &CutList,
 ) -> Result<(), DatapathError> {
     lock.check()?;
-    leave(pins)?;
+    let was_joined = leave(pins)?;
     let bank = 1 - visible(pins)?;
     // A program that began before the last commit may still read this bank.
-    wait_for_readers();
+    if lock.may_have_readers.swap(false, Ordering::Relaxed) || was_joined {
+        wait_for_readers();
+    }
     array::<Ruleset>(pins, "RULESETS")?.set(bank, tables.ruleset.as_ref(), 0).map_err(written("RULESETS"))?;
     stage_peers(pins, bank, tables)?;
     stage_interfaces(pins, bank, tables)?;
@@ -152,6 +165,7 @@ pub(super) fn stage(
 /// Makes packets use the staged bank, here and in all other joined datapaths.
 pub(super) fn commit(lock: &Lock, pins: &Pins) -> Result<(), DatapathError> {
     lock.check()?;
+    lock.may_have_readers.store(true, Ordering::Relaxed);
     let control = control(pins)?;
     if control.bank & JOINED != 0 {
         // The single write that all joined datapaths see.

@@ -1,6 +1,9 @@
 //! The backend that enforces cuts with eBPF programs.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use aya::{programs::ProgramType, sys::is_program_supported};
 
@@ -9,7 +12,7 @@ use super::{
     hold::{self, Holder},
     meter::HitMeter,
     object,
-    prepare::{compile_journal, prepare_rules},
+    prepare::{compile_journal, prepare_rules, rules_for_loaded},
     rehearsal::rehearse,
     start::Armed,
     status::{last_status, seen_from_here, status_now},
@@ -257,19 +260,28 @@ impl NamespaceLock for Lock {
                 return Err(error);
             }
         };
-        let (node, counters) = (node.clone(), rules.iter().map(|rule| rule.counter).collect());
         Ok(Box::new(PreparedDatapath {
-            lock: self,
-            node,
-            datapath,
             is_new,
-            journal,
-            rules,
-            counters,
             holder,
-            armed: None,
-            replaced: None,
+            ..PreparedDatapath::new(self, node, datapath, journal, rules)
         }))
+    }
+
+    fn prepare_again<'lock>(&'lock self, nodes: &[NodePlan]) -> Option<Vec<Box<dyn PreparedNode + 'lock>>> {
+        let mut loaded = BTreeMap::new();
+        for datapath in self.all_pins().ok()?.into_iter().map(|pins| Datapath { pins }) {
+            let installed = datapath.installation().ok()?;
+            loaded.insert(installed.target.clone()?, (datapath, installed));
+        }
+        let mut ready: Vec<Box<dyn PreparedNode>> = Vec::new();
+        for node in nodes {
+            let (datapath, installed) = loaded.remove(&node.target)?;
+            let mut journal = datapath.journal().ok()?;
+            journal.forget_expired(BootInstant::now());
+            let rules = rules_for_loaded(&datapath, &installed, &journal, node)?;
+            ready.push(Box::new(PreparedDatapath::new(self, node, datapath, journal, rules)));
+        }
+        Some(ready)
     }
 
     fn separate(&self) -> Result<(), CutError> {
@@ -298,6 +310,30 @@ struct PreparedDatapath<'lock> {
     armed: Option<Armed>,
     /// The cut that the staged bank lacks.
     replaced: Option<CutRecord>,
+}
+
+impl<'lock> PreparedDatapath<'lock> {
+    fn new(
+        lock: &'lock Lock,
+        node: &NodePlan,
+        datapath: Datapath,
+        journal: CutList,
+        rules: Vec<RuleRecord>,
+    ) -> Self {
+        let (node, counters) = (node.clone(), rules.iter().map(|rule| rule.counter).collect());
+        Self {
+            lock,
+            node,
+            datapath,
+            is_new: false,
+            journal,
+            rules,
+            counters,
+            holder: None,
+            armed: None,
+            replaced: None,
+        }
+    }
 }
 
 /// Undoes a failed apply: removes the datapath if it holds no cut. Packets have never used the staged banks.

@@ -4,7 +4,7 @@ use std::{
     fs::{self, File},
     io,
     path::PathBuf,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::AtomicBool},
     time::{Duration, Instant},
 };
 
@@ -34,6 +34,8 @@ pub(super) struct Lock {
     folder: Arc<Folder>,
     /// A file only for the lock. The folder itself is not locked, because it is open as long as its pins are in use.
     _locked: File,
+    /// Whether a program may still read a bank that packets no longer use. One wait clears it for all datapaths.
+    pub(super) may_have_readers: AtomicBool,
 }
 
 impl Lock {
@@ -64,7 +66,11 @@ impl Lock {
             // The controller that held the lock may have removed the folder. A lock on a removed folder keeps no
             // process out.
             if folder.is_named().map_err(failed)? {
-                return Ok(Self { folder: Arc::new(folder), _locked: locked });
+                return Ok(Self {
+                    folder: Arc::new(folder),
+                    _locked: locked,
+                    may_have_readers: AtomicBool::new(true),
+                });
             }
         }
     }

@@ -10,7 +10,7 @@ use super::{
     banks, connections,
     hold::{DelayOrder, Holder, check_links, delay_orders},
     integrity::note_interruptions,
-    object::{Task, ready, ready_thorough},
+    object::{Task, is_ready, ready, ready_thorough},
 };
 use crate::backend::{
     Attachment, BackendOptions, CutError, Interface, XdpMode, XdpState, cable,
@@ -19,6 +19,7 @@ use crate::backend::{
     links::{Links, needs_once},
     one_mode_each,
 };
+use netsplit_host::network::INTERFACE;
 use netsplit_protocol::cut::BackendChoice;
 use netsplit_spec::{
     cluster::Target,
@@ -75,6 +76,31 @@ pub(super) fn prepare_rules(
     }
     let holder = if delayed.is_empty() { None } else { Some(datapath.hold(delayed).map_err(&at)?) };
     Ok((rules, holder))
+}
+
+/// Returns the records of rules for TC that name no interface, or `None` if the datapath lacks a program for them.
+pub(super) fn rules_for_loaded(
+    datapath: &Datapath,
+    installed: &Installation,
+    journal: &CutList,
+    node: &NodePlan,
+) -> Option<Vec<RuleRecord>> {
+    let mut counters = journal.free_counters();
+    let mut rules = Vec::new();
+    for rule in &node.rules {
+        let record =
+            RuleRecord { rule: rule.clone(), xdp: false, counter: counters.next()?, bound_to: Vec::new() };
+        let hook = if rule.direction == Direction::In { Attachment::TcIngress } else { Attachment::TcEgress };
+        let is_attached = installed
+            .attached
+            .iter()
+            .any(|attached| attached.hook == hook && attached.interface == INTERFACE);
+        if !is_attached || !tasks(&record).into_iter().all(|task| is_ready(&datapath.pins, task)) {
+            return None;
+        }
+        rules.push(record);
+    }
+    Some(rules)
 }
 
 /// The rules of a new cut on one node, and what they need.

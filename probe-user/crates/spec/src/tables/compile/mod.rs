@@ -328,7 +328,10 @@ fn classify<'a>(
             *classes.entry(mask_key(&mask)).or_insert_with(|| u16::try_from(next).unwrap_or(u16::MAX));
         if let Some(slot) = masks.get_mut(usize::from(class)) {
             *slot = mask;
-            class_of[first as usize..end as usize].fill(class);
+            // Each port begins in class 0.
+            if class != 0 {
+                class_of[first as usize..end as usize].fill(class);
+            }
         }
     }
     if classes.len() > MAX_CLASSES {

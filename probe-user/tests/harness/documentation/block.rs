@@ -9,6 +9,8 @@ pub(crate) enum Class {
     Plain,
     /// Root. The block runs in network, mount and process namespaces of its own.
     Root,
+    /// A sandbox. The block runs in one, as an ordinary user.
+    Sandbox,
     /// A cluster. The block runs where no other lab is visible. A page has one lab, which it brings up itself.
     Lab,
     /// A lot of time. The tests add `--list` to each command. Then netsplit reads all files, and names what would run.
@@ -34,6 +36,7 @@ impl FromStr for Class {
         Ok(match word {
             "plain" => Self::Plain,
             "root" => Self::Root,
+            "sandbox" => Self::Sandbox,
             "lab" => Self::Lab,
             "list" => Self::List,
             "xtask" => Self::Xtask,
@@ -44,13 +47,13 @@ impl FromStr for Class {
             "bare" => Self::Bare,
             "" => {
                 return Err(
-                    "says not what it needs: plain, root, lab, list, xtask, hosts, compose, pods, pods-admin or bare"
+                    "says not what it needs: plain, root, sandbox, lab, list, xtask, hosts, compose, pods, pods-admin or bare"
                         .to_owned(),
                 );
             }
             other => {
                 return Err(format!(
-                    "`{other}` is none of plain, root, lab, list, xtask, hosts, compose, pods, pods-admin and bare"
+                    "`{other}` is none of plain, root, sandbox, lab, list, xtask, hosts, compose, pods, pods-admin and bare"
                 ));
             }
         })

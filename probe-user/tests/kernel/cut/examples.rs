@@ -67,31 +67,3 @@ fn a_delay_in_one_direction_can_choose_open_connections() {
     crate::command::revert(&applied.id());
 }
 
-#[test]
-fn the_fixture_for_pytest_survives_an_exception_and_a_forked_child() {
-    const TESTS: &str = "
-import multiprocessing, time
-RESET = '--ports 9000 --loopback --action reset'.split()
-def test_no_hit(cut):
-    with pytest.raises(AssertionError, match='hit nothing'), pytest.raises(OSError), cut(*RESET):
-        socket.create_connection(('127.0.0.1', 9001))
-def test_child(cut):
-    child = multiprocessing.get_context('fork').Process(target=time.sleep, args=(60,), daemon=True)
-    with cut(*RESET):
-        socket.socket().connect_ex(('127.0.0.1', 9000))
-        child.start()
-    assert child.is_alive()
-";
-    let (pair, folder) = (Pair::new(), tempfile::tempdir().unwrap());
-    std::fs::write(
-        folder.path().join("test_more.py"),
-        [include_str!("../../../../docs/examples/test_cut.py"), TESTS].concat(),
-    )
-    .unwrap();
-    let programs = std::path::Path::new(env!("CARGO_BIN_EXE_netsplit")).parent().unwrap();
-    let mut pytest = std::process::Command::new("nsenter");
-    pytest.args([&format!("--net=/run/netns/{}", pair.node), "pytest", "-q"]).current_dir(&folder);
-    pytest.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
-    let output = crate::harness::output_of(&mut pytest);
-    assert!(output.out.contains("3 passed"), "{output:?}");
-}

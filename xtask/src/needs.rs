@@ -31,6 +31,9 @@ const TOOLS: [(&str, &str); 4] = [
     ("mypy", "mypy==2.5.0"),
 ];
 
+/// mypy reads its types, for the fixture.
+const PYTEST: &str = "pytest==9.2.0";
+
 /// Debian's compiler. Debian also has its `core` for the BPF target.
 pub(crate) const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
 
@@ -86,6 +89,8 @@ pub(crate) enum Group {
     Browser,
     /// The tools that the tests of cuts need.
     Kernel,
+    /// The programs that the tests of the sandbox run, and what installs its Python package.
+    Sandbox,
     /// The clients that the tests of `netsplit client` run.
     Clients,
     /// The program with which tests list the eBPF objects of the kernel.
@@ -165,6 +170,7 @@ pub(crate) fn missing(groups: &[Group], patroni: Option<&str>) -> Missing {
             Group::Browser => browser(&mut all),
             Group::Bpftool => bpftool(&mut all),
             Group::Kernel => kernel(needs),
+            Group::Sandbox => sandbox(needs),
             Group::Clients => clients(needs),
             Group::Bench => bench(needs),
             Group::Guests => guests(&mut all),
@@ -262,9 +268,12 @@ fn packages_in(text: &str) -> Option<Vec<String>> {
 fn tests(needs: &mut Needs) {
     // Set-up replaces the environment, so it needs all tools that the user has not installed.
     let lacking: Vec<_> = TOOLS.iter().filter(|(program, _)| find(program).is_none()).collect();
-    if lacking.iter().any(|(program, _)| tool(program).is_none()) {
+    let lacks_types =
+        lacking.iter().any(|(program, _)| *program == "mypy") && !tools().join("bin/pytest").is_file();
+    if lacks_types || lacking.iter().any(|(program, _)| tool(program).is_none()) {
         let what = lacking.iter().map(|(program, _)| *program).collect::<Vec<_>>().join(", ");
-        let packages = lacking.iter().map(|(_, package)| (*package).to_owned()).collect();
+        let packages =
+            lacking.iter().map(|(_, package)| *package).chain([PYTEST]).map(str::to_owned).collect();
         needs.venv(&what, packages, tools());
     }
 }
@@ -363,11 +372,22 @@ fn kernel(needs: &mut Needs) {
         ("ip", &["iproute2"]),
         ("sysctl", &["procps"]),
         ("python3", &["python3"]),
-        ("pytest", &["python3-pytest"]),
         ("keepalived", &["keepalived"]),
         ("conntrack", &["conntrack"]),
     ] {
         needs.program(program, packages);
+    }
+}
+
+fn sandbox(needs: &mut Needs) {
+    needs.program("redis-server", &["redis-server"]);
+    needs.program("redis-sentinel", &["redis-sentinel"]);
+    let libraries = Path::new("/usr/lib/python3/dist-packages");
+    if !["pytest", "xdist", "pip", "hatchling"].iter().all(|name| libraries.join(name).is_dir()) {
+        needs.packages(
+            "pytest and pip",
+            &["python3-pytest", "python3-pytest-xdist", "python3-pip", "python3-hatchling"],
+        );
     }
 }
 
@@ -383,6 +403,7 @@ fn bench(needs: &mut Needs) {
         ("nft", ["nftables"].as_slice()),
         ("iptables", &["iptables"]),
         ("ip", &["iproute2"]),
+        ("python3", &["python3"]),
         ("xdp-filter", &["xdp-tools"]),
         // Enables the features with which a veth receives frames as from a driver.
         ("ethtool", &["ethtool"]),

@@ -14,6 +14,7 @@ mod observers;
 mod packet;
 mod reaction;
 mod report;
+mod sandbox;
 mod statistics;
 mod unconcerned;
 mod world;
@@ -81,6 +82,8 @@ enum Name {
     Night,
     /// The same for a recording.
     Recording,
+    /// The start of a sandbox, and a change of its partition from Python.
+    Sandbox,
 }
 
 fn main() -> ExitCode {
@@ -153,6 +156,7 @@ fn run(args: &Args) -> Result<String, Failure> {
             Name::Agents => agents::measure(args.quick),
             Name::Night => night::measure(&night::RUN, args.quick, &args.out),
             Name::Recording => night::measure(&night::RECORDING, args.quick, &args.out),
+            Name::Sandbox => sandbox::measure(args.quick),
             Name::Observers => observers::measure(),
         };
         eprintln!("bench: {name:?} took {:.0} s", began.elapsed().as_secs_f64());

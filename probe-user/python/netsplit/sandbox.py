@@ -3,9 +3,11 @@
 import os
 import shutil
 import subprocess
+import time
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from signal import SIGKILL
-from typing import Any
+from typing import Any, Self
 
 from .connection import VARIABLE, Connection, SandboxError
 
@@ -64,6 +66,9 @@ class Sandbox:
         """
         if signal == SIGKILL:
             self._kill_started(name)
+        for node, process in self._started:
+            if node == name:
+                _wait_until_in_node(process)
         self._connection.request("kill", name=name, signal=int(signal))
 
     def partition(self, *topology: Side | Sequence[Side], **options: OptionValue) -> str:
@@ -96,7 +101,7 @@ class Sandbox:
         return str(answer["cut"])
 
     def hits(self, cut: str | None = None) -> int:
-        """Returns how many packets the cuts in force have hit, or this one. With 0, the programs have met no fault."""
+        """Returns how many packets the present cuts have hit, or this one. With 0, the programs have met no fault."""
         return int(self._connection.request("hits", cut=cut)["hits"])
 
     def heal(self, cut: str | None = None) -> int:
@@ -118,13 +123,15 @@ class Sandbox:
         finally:
             self._connection.close()
 
-    def __enter__(self) -> "Sandbox":
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     def _declare(self, name: str, ports: Iterable[int]) -> dict[str, Any]:
+        if isinstance(ports, str | bytes | int):
+            raise SandboxError(f"give the ports as a list, as in ports=[7001], and not as {ports!r}")
         answer = self._connection.request("node", name=name, ports=[int(port) for port in ports])
         if answer["created"]:
             self._created.append(name)
@@ -137,6 +144,13 @@ class Sandbox:
                 process.kill()
                 process.wait()
         self._started = [(node, process) for node, process in self._started if node != name]
+
+
+def _wait_until_in_node(process: subprocess.Popen[Any]) -> None:
+    """Returns when a process has left this network namespace, or has ended."""
+    with suppress(OSError):
+        while os.readlink(f"/proc/{process.pid}/ns/net") == os.readlink("/proc/self/ns/net"):
+            time.sleep(0.001)
 
 
 def _words(command: Sequence[Argument], options: Mapping[str, Any]) -> list[str]:

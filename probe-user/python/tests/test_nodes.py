@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 from conftest import Peer, until
-
 from netsplit import Sandbox, SandboxError
 
 
@@ -75,6 +74,24 @@ def test_kill_sends_other_signals(netsplit, three):
     netsplit.kill("a", signal.SIGTERM)
     assert three["a"].process.wait(10) == -signal.SIGTERM
     assert three["b"].process.poll() is None
+    just_started = netsplit.start("a", ["sleep", "600"])
+    netsplit.kill("a", signal.SIGTERM)
+    assert just_started.wait(10) == -signal.SIGTERM
+
+
+def test_a_packet_may_be_as_large_as_on_loopback(three):
+    # `IP_MTU_DISCOVER` with `IP_PMTUDISC_DO` forbids fragments, as TCP does.
+    three["a"]("datagrams.setsockopt(socket.IPPROTO_IP, 10, 2)")
+    three["a"]("send(7002, 'x' * 60000, 2)")
+    until(lambda: three["b"]("sum(received.values())") == 2)
+
+
+def test_no_new_node_gets_around_a_cut_of_all_nodes(netsplit, three):
+    netsplit.partition("isolate", "a")
+    with pytest.raises(SandboxError, match="the new node d would reach each side"):
+        netsplit.node("d")
+    netsplit.partition("edge", "a", "b")
+    assert Peer(netsplit, "d")("connect(7001)") == "ok"
 
 
 def test_servers_that_no_other_node_reaches_are_named(netsplit, three):
@@ -102,6 +119,8 @@ def test_mistakes_change_nothing(netsplit):
     netsplit.node("a", ports=[7001])
     with pytest.raises(SandboxError, match="the node a has declared port 7001 already"):
         netsplit.start("b", ["true"], ports=[7002, 7001])
+    with pytest.raises(SandboxError, match="give the ports as a list"):
+        netsplit.node("b", ports="7123")
     with pytest.raises(FileNotFoundError):
         netsplit.start("b", ["no-such-program"])
     with pytest.raises(SandboxError, match="cannot be a node's name"):

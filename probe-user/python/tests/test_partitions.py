@@ -7,7 +7,6 @@ import time
 
 import pytest
 from conftest import PORTS, until
-
 from netsplit import SandboxError
 
 
@@ -54,16 +53,19 @@ def test_each_topology_stops_its_pairs_and_no_others(netsplit, five, action):
     assert connections(five, all_open) == all_open
 
 
+def assert_loss(netsplit, five, topology, stopped, label):
+    netsplit.partition(*topology, loss="50%")
+    (sender, receiver), spared = min(stopped), min(set(itertools.permutations(five, 2)) - stopped)
+    five[sender](f"send({PORTS[receiver]}, 'lossy{label}', 200)")
+    five[spared[0]](f"send({PORTS[spared[1]]}, 'whole{label}', 50)")
+    until(lambda: five[receiver](f"received.get('lossy{label}', 0)") + netsplit.hits() == 200)
+    until(lambda: five[spared[1]](f"received.get('whole{label}')") == 50)
+    assert 50 < netsplit.hits() < 150, topology
+
+
 def test_loss_hits_its_share_in_each_topology(netsplit, five):
     for number, (topology, stopped) in enumerate(TOPOLOGIES):
-        netsplit.partition(*topology, loss="50%")
-        (sender, receiver), spared = min(stopped), min(set(itertools.permutations(five, 2)) - stopped)
-        five[sender](f"send({PORTS[receiver]}, 'lossy{number}', 200)")
-        five[spared[0]](f"send({PORTS[spared[1]]}, 'whole{number}', 50)")
-        arrived = lambda node, label, number=number: five[node](f"received.get('{label}{number}', 0)")
-        until(lambda receiver=receiver: arrived(receiver, "lossy") + netsplit.hits() == 200)
-        until(lambda spared=spared: arrived(spared[1], "whole") == 50)
-        assert 50 < netsplit.hits() < 150, topology
+        assert_loss(netsplit, five, topology, stopped, number)
 
 
 def test_an_open_connection_hangs_under_drop_and_goes_on_afterwards(netsplit, three):
@@ -137,6 +139,12 @@ def test_the_verbs_see_and_end_a_partition(netsplit, three):
     assert three["a"]("connect(7002)") == "ok"
     with pytest.raises(SandboxError, match=f"no cut {cut} is in force"):
         netsplit.hits(cut)
+
+
+def test_a_cut_that_has_expired_keeps_its_hits(netsplit, three):
+    netsplit.partition("edge", "a", "b", action="reset", for_="3s")
+    until(lambda: three["a"]("connect(7002)") == "ok")
+    assert netsplit.hits() > 0
 
 
 def test_a_further_cut_stays_when_the_partition_changes(netsplit, three):

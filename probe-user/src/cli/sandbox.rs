@@ -5,6 +5,7 @@ use std::{
 };
 
 use miette::{IntoDiagnostic, WrapErr};
+use serde::de::IgnoredAny;
 
 use super::{ExitCode, child, output::say};
 use crate::{
@@ -13,7 +14,8 @@ use crate::{
 };
 use netsplit_base::clock::wait_until;
 use netsplit_host::{arguments, isolation, pids};
-use netsplit_sandbox::{Described, SandboxClient, SandboxRequest, SandboxServer, VARIABLE};
+use netsplit_protocol::cut::CutId;
+use netsplit_sandbox::{Described, SandboxClient, SandboxRequest, SandboxServer};
 use netsplit_spec::{cluster::Inventory, policy::Policy};
 
 /// How long a cut waits for nodes that are starting.
@@ -44,7 +46,7 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let cannot_start = |error| HostCannot::new(error, None);
     isolation::start_in_background(move || server.serve(this_machine)).map_err(cannot_start)?;
     isolation::continue_as_child().map_err(cannot_start)?;
-    become_program(command.env(VARIABLE, SandboxServer::socket()))
+    become_program(command.env(isolation::SANDBOX_VARIABLE, SandboxServer::socket()))
 }
 
 /// Returns in the first process of new namespaces.
@@ -90,6 +92,17 @@ fn is_a_node_starting() -> bool {
         arguments(pid).iter().skip(1).find(|word| !word.starts_with('-')).is_some_and(|verb| verb == "node")
     };
     pids().any(|pid| fs::read_link(format!("/proc/{pid}/exe")).ok() == own && is_node(pid))
+}
+
+/// Tells the sandbox if a cut is meant for all its nodes, so that no new node gets around it.
+pub(super) fn note_cut(policy: &Policy, cut: &CutId) -> miette::Result<()> {
+    let Some(sandbox) = SandboxClient::of_this_process().filter(|_| policy.covers_all_nodes()) else {
+        return Ok(());
+    };
+    sandbox
+        .send::<IgnoredAny>(&SandboxRequest::CoversAllNodes { cut: cut.clone() })
+        .map(drop)
+        .map_err(refused)
 }
 
 /// In a sandbox, names each server that the other nodes do not reach.

@@ -58,7 +58,7 @@ fn a_quick_run_has_every_figure_and_leaves_nothing_behind() {
     let titles: Vec<_> = measured.iter().map(|one| one["name"].as_str().unwrap()).collect();
     assert_eq!(
         titles,
-        ["packet", "flood", "reaction", "unconcerned", "load", "agents", "night", "recording"]
+        ["packet", "flood", "reaction", "unconcerned", "load", "agents", "night", "recording", "sandbox"]
     );
     for one in measured {
         let rows = one["rows"].as_array().unwrap();

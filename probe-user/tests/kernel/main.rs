@@ -26,5 +26,6 @@ mod left_behind;
 mod link;
 mod manual;
 mod revert_all;
+mod sandbox;
 mod secrets;
 mod verifier;

@@ -70,7 +70,11 @@ fn options_are_added_before_the_comment() {
 #[test]
 fn the_pages_show_the_examples_that_the_tests_run() {
     let docs = crate::documentation::page::checkout().join("docs");
-    for (page, example) in [("in-tests.md", "cut.sh"), ("in-tests.md", "guard.rs"), ("reference/details/sandbox.md", "sandbox/partition.test.mjs")] {
+    for (page, example) in [
+        ("in-tests.md", "cut.sh"),
+        ("in-tests.md", "guard.rs"),
+        ("reference/details/sandbox.md", "sandbox/partition.test.mjs"),
+    ] {
         let shown = std::fs::read_to_string(docs.join(page)).unwrap();
         assert!(
             shown.contains(&std::fs::read_to_string(docs.join("examples").join(example)).unwrap()),

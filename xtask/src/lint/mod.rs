@@ -145,10 +145,13 @@ fn is_written_in(file: &Path, extension: &str, interpreters: &[&str]) -> bool {
     )
 }
 
-/// Follows the names that pytest looks for.
+/// Follows the names that pytest and `node --test` look for.
 fn is_test(file: &Path) -> bool {
     let name = file.file_stem().unwrap_or_default().to_string_lossy();
-    name.starts_with("test_") || name == "conftest" || file.iter().any(|part| part == "tests")
+    name.starts_with("test_")
+        || name.ends_with(".test")
+        || name == "conftest"
+        || file.iter().any(|part| part == "tests")
 }
 
 #[cfg(test)]

@@ -72,9 +72,9 @@ pub fn remove_namespace(target: &Target) -> io::Result<()> {
 }
 
 /// Creates the bridge in a network namespace. With an address, that namespace can talk to the machines.
-pub fn add_bridge(switch: &Target, address: Option<Ipv4Net>) -> io::Result<()> {
+pub fn add_bridge(switch: &Target, address: Option<Ipv4Net>, mtu: u32) -> io::Result<()> {
     inside(switch, || {
-        let mut bridge = LinkBridge::new(BRIDGE).up().build();
+        let mut bridge = LinkBridge::new(BRIDGE).mtu(mtu).up().build();
         // Otherwise it takes the address of a port, which changes when ports come and go.
         bridge.attributes.extend(address.map(|own| LinkAttribute::Address(hardware_address(own.addr()))));
         create(RouteNetlinkMessage::NewLink(bridge))?;
@@ -83,13 +83,13 @@ pub fn add_bridge(switch: &Target, address: Option<Ipv4Net>) -> io::Result<()> {
 }
 
 /// Connects a machine to the bridge. `port` names the bridge's end of the veth pair. Neither end appears in the caller's own namespace.
-pub fn connect(machine: &Target, address: Ipv4Net, switch: &Target, port: &str) -> io::Result<()> {
+pub fn connect(machine: &Target, address: Ipv4Net, switch: &Target, port: &str, mtu: u32) -> io::Result<()> {
     let namespace = File::open(machine.namespace_path())?;
-    let mut own_end = LinkUnspec::new_with_name(INTERFACE).build();
+    let mut own_end = LinkUnspec::new_with_name(INTERFACE).mtu(mtu).build();
     own_end.attributes.push(LinkAttribute::Address(hardware_address(address.addr())));
     own_end.attributes.push(LinkAttribute::NetNsFd(namespace.as_raw_fd()));
     inside(switch, || {
-        let mut pair = LinkUnspec::new_with_name(port).up().build();
+        let mut pair = LinkUnspec::new_with_name(port).mtu(mtu).up().build();
         let veth = vec![
             LinkInfo::Kind(InfoKind::Veth),
             LinkInfo::Data(InfoData::Veth(vec![InfoVeth::Peer(own_end)])),

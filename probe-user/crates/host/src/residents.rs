@@ -1,6 +1,13 @@
 //! Finds and signals the processes in named network namespaces.
 
-use std::{io, os::fd::OwnedFd, time::Duration};
+use std::{
+    io,
+    os::{
+        fd::{AsRawFd, OwnedFd},
+        unix::net::UnixStream,
+    },
+    time::Duration,
+};
 
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
@@ -72,6 +79,23 @@ pub fn kill_all(targets: &[Target]) -> Result<(), Vec<u32>> {
         found.is_empty() && killed.is_empty()
     });
     if are_gone { Ok(()) } else { Err(killed.into_iter().map(|(pid, _)| pid).collect()) }
+}
+
+/// Returns the process that has connected a Unix socket, unless it is outside this PID namespace.
+pub fn peer_of(socket: &UnixStream) -> Option<u32> {
+    let mut peer = libc::ucred { pid: 0, uid: 0, gid: 0 };
+    let mut length = libc::socklen_t::try_from(size_of_val(&peer)).ok()?;
+    // SAFETY: both pointers are valid, and `length` is the size of `peer`. After an error, that is unchanged.
+    unsafe {
+        libc::getsockopt(
+            socket.as_raw_fd(),
+            libc::SOL_SOCKET,
+            libc::SO_PEERCRED,
+            (&raw mut peer).cast(),
+            &raw mut length,
+        )
+    };
+    (peer.pid > 0).then_some(peer.pid.cast_unsigned())
 }
 
 /// Returns whether all threads of the process of a pidfd have ended.

@@ -12,7 +12,7 @@ use std::{
 };
 
 use crate::network;
-use netsplit_host::isolation::is_isolated;
+use netsplit_host::isolation::has_own_run;
 use netsplit_setup::find::program;
 use netsplit_spec::cluster::{
     Inventory, Target,
@@ -94,9 +94,9 @@ impl Layout {
     /// The folder that holds a virtual environment for each version of Patroni.
     pub const PATRONIS: &'static str = netsplit_setup::patroni::FOLDER;
 
-    /// Returns the folder that holds every lab's state. Without root, it is in memory, and ends with the command.
+    /// Returns the folder that holds every lab's state. Without root and in a sandbox, it is in memory, and ends with the command.
     pub fn labs() -> &'static Path {
-        Path::new(if is_isolated() { "/run/netsplit-lab" } else { "/var/lib/netsplit/lab" })
+        Path::new(if has_own_run() { "/run/netsplit-lab" } else { "/var/lib/netsplit/lab" })
     }
 
     pub fn of(name: &LabName) -> Self {
@@ -116,7 +116,7 @@ impl Layout {
         static WITHOUT_ROOT: LazyLock<PathBuf> = LazyLock::new(|| {
             env::temp_dir().join(format!("netsplit-lab-{:016x}", RandomState::new().hash_one(())))
         });
-        let folder = if is_isolated() { &WITHOUT_ROOT } else { Self::labs() };
+        let folder = if has_own_run() { &WITHOUT_ROOT } else { Self::labs() };
         folder.join(format!("{}.failed", self.name))
     }
 

@@ -13,16 +13,19 @@ use netsplit_host::network;
 pub(crate) use netsplit_host::network::INTERFACE;
 use netsplit_spec::cluster::Target;
 
+/// That of Ethernet.
+const MTU: u32 = 1500;
+
 /// Creates every namespace of the lab, and connects them.
 pub(super) fn create(layout: &Layout, machines: &[Machine]) -> Result<(), LabError> {
     let switch = layout.switch();
     for target in layout.targets_of(machines) {
         network::add_namespace(&target).map_err(cannot("create", &target))?;
     }
-    network::add_bridge(&switch, None).map_err(cannot("create the bridge in", &switch))?;
+    network::add_bridge(&switch, None, MTU).map_err(cannot("create the bridge in", &switch))?;
     for Machine { name, address } in machines {
         let (machine, address) = (layout.namespace(name), Ipv4Net::new_assert(*address, Machine::PREFIX));
-        network::connect(&machine, address, &switch, &format!("v-{name}"))
+        network::connect(&machine, address, &switch, &format!("v-{name}"), MTU)
             .map_err(cannot("connect", &machine))?;
     }
     Ok(())

@@ -12,13 +12,11 @@ use serde::de::DeserializeOwned;
 
 use crate::{SandboxRequest, messages::FailedRequest};
 use netsplit_base::threads::lock;
+use netsplit_host::isolation::SANDBOX_VARIABLE;
 use netsplit_protocol::agent::{Agent, Answer, RefusalReason, Refused, Request, StopCheck};
 
-/// The variable with the path of the sandbox's socket.
-pub const VARIABLE: &str = "NETSPLIT_SANDBOX";
-
 fn socket() -> Option<PathBuf> {
-    env::var_os(VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from)
+    env::var_os(SANDBOX_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
 /// Returns the inventory that lists the nodes, or `None` outside a sandbox. The file is missing while there is no node.
@@ -46,7 +44,7 @@ impl SandboxClient {
     pub fn send<T: DeserializeOwned>(&self, request: &SandboxRequest) -> Result<T, Refused> {
         let failed = |error: &dyn std::error::Error| {
             let said = format!(
-                "the sandbox does not answer at {}, which {VARIABLE} names: {error}",
+                "the sandbox does not answer at {}, which {SANDBOX_VARIABLE} names: {error}",
                 self.socket.display()
             );
             Refused::of(RefusalReason::Host, said)

@@ -9,7 +9,7 @@ mod messages;
 #[cfg(feature = "server")]
 mod server;
 
-pub use client::{SandboxClient, VARIABLE, inventory_file};
+pub use client::{SandboxClient, inventory_file};
 pub use messages::{Applied, Declared, Described, HitsRead, SandboxRequest};
 #[cfg(feature = "server")]
 pub use server::{SandboxServer, node_target};

@@ -45,7 +45,9 @@ pub enum SandboxRequest {
     Hits { cut: Option<CutId> },
     /// End one cut, or all. Answer: [`HitsRead`].
     Heal { cut: Option<CutId> },
-    /// What netsplit's own verbs ask of an agent. It changes with each release.
+    /// A verb says that its cut is meant for all nodes. This request and the next can change with each release.
+    CoversAllNodes { cut: CutId },
+    /// What a verb asks of an agent.
     Agent { ask: Box<Request> },
 }
 
@@ -89,6 +91,8 @@ pub struct UnreachableServer {
 pub enum WhyUnreachable {
     /// The node has not declared the port.
     Undeclared,
+    /// Another node has declared the port.
+    OfOtherNode,
     /// It listens on a loopback address other than 127.0.0.1.
     OtherLoopback,
 }

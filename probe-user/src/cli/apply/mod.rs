@@ -26,6 +26,7 @@ use super::{
     planned::{PolicyArgs, plan_table},
     protect::ProtectArgs,
     revert::revert_command,
+    sandbox,
 };
 use crate::{
     agents::{address_lookup, refused, why_nft},
@@ -75,7 +76,8 @@ pub(super) struct Args {
     /// The time limit: how long the kernel enforces the cut at most [default: 10m]
     #[arg(long = "for", visible_alias = "duration", value_name = "SPAN", value_parser = span)]
     lease: Option<Duration>,
-    /// End this cut as the new one begins. A pair of hosts that both cuts close is never open, and one that neither closes loses nothing
+    /// End this cut as the new one begins. A pair of hosts that both cuts close is never open, and one that neither closes loses nothing.
+    /// If the old cut is on other hosts, name their inventory
     #[arg(long, value_name = "ID")]
     replace: Option<CutId>,
     /// The backend that enforces it
@@ -169,13 +171,15 @@ pub(super) fn run(args: &Args) -> miette::Result<ExitCode> {
     let mut cut = enforce(args, &*agent, request, during.as_mut())?;
     if let Some(old) = &args.replace {
         end_replaced(&*agent, old, &mut cut)?;
+        say(&format!("{old} has ended on {}", listed(replaced.iter().map(|part| &part.node), ", ")));
     }
 
     // If the id was not printed, the operator could not revert the cut. If the cut cannot be proven, it is not what the operator
     // asked for.
     let proven = if args.prove { prove(&*agent, &mut cut, edges) } else { Ok(()) };
     let overriding = planned.mark_hidden(&mut cut, earlier);
-    if let Err(error) = proven.and_then(|()| tell(args, &policy, &cut, lease)) {
+    let noted = proven.and_then(|()| sandbox::note_cut(&policy, &cut.id));
+    if let Err(error) = noted.and_then(|()| tell(args, &policy, &cut, lease)) {
         return Err(revert_after_error(&*agent, &cut, error));
     }
 
@@ -224,7 +228,13 @@ fn enforce(
     if let Some(during) = during {
         during.guard(&id, targets.iter())?;
     }
-    agent.call(Request::Commit(id), TO_THE_END).map_err(|error| args.policy.refused(error))
+    agent.call(Request::Commit(id), TO_THE_END).map_err(|error| match &args.replace {
+        Some(old) => args
+            .policy
+            .refused(error)
+            .wrap_err(format!("the change failed, and {old} may have ended on some nodes")),
+        None => args.policy.refused(error),
+    })
 }
 
 /// Ends the replaced cut where the new one has not done so.
@@ -326,9 +336,6 @@ fn tell(args: &Args, policy: &Policy, cut: &Cut, lease: Duration) -> miette::Res
             }
             for (node, sockets) in &cut.closed_sockets {
                 say(&format!("{node}: {}", closed_in_words(*sockets)));
-            }
-            if let Some(old) = &args.replace {
-                say(&format!("{old} has ended"));
             }
             // A cut of the connection to its own host delays the answer.
             if cut.deadline <= BootInstant::now() {

@@ -510,3 +510,39 @@ fn cuts_end_the_connections_of_their_controllers(served: &Served) {
         assert!(late.code == Some(0) && late.err.contains("its time limit is over"), "{late:?}");
     });
 }
+
+#[test]
+fn a_cut_of_several_hosts_is_replaced_without_a_gap() {
+    let served = Served::up();
+    served.netsplit("discover --plain ssh:pg1 ssh:pg2 ssh:pg3 --out hosts.toml").data();
+    let apply = |options: &str| {
+        served
+            .netsplit(&format!("apply --cluster hosts.toml --protocol udp --ports 7001 --topology {options}"))
+            .id()
+    };
+    let receiver = served.hosts.within("pg2", || UdpSocket::bind((address("pg2"), 7001)).unwrap());
+    let sender = served.hosts.within("pg1", || UdpSocket::bind((address("pg1"), 0)).unwrap());
+    let mut id = apply("isolate pg2 --action drop");
+    thread::scope(|scope| {
+        let (sends, stop) = std::sync::mpsc::channel::<()>();
+        scope.spawn(move || {
+            while stop.recv_timeout(Duration::from_micros(200))
+                == Err(std::sync::mpsc::RecvTimeoutError::Timeout)
+            {
+                let _ = sender.send_to(b"x", (address("pg2"), 7001));
+            }
+        });
+        for (change, cuts) in [
+            ("edge pg1 pg2 --action reject", [1, 1, 0]),
+            ("isolate pg1 --action drop --backend nft", [1, 1, 1]),
+            ("one-way pg1 pg2 --action drop --backend nft", [0, 1, 0]),
+        ] {
+            id = apply(&format!("{change} --replace {id}"));
+            assert_eq!(Hosts::ALL.map(|host| served.cuts(host)), cuts, "{change}");
+        }
+        drop(sends);
+    });
+    receiver.set_nonblocking(true).unwrap();
+    assert!(receiver.recv(&mut [0]).is_err(), "a datagram has passed");
+    served.netsplit(&format!("revert {id} --cluster hosts.toml")).data();
+}

@@ -66,4 +66,3 @@ fn a_delay_in_one_direction_can_choose_open_connections() {
     );
     crate::command::revert(&applied.id());
 }
-

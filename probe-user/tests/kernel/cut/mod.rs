@@ -34,6 +34,7 @@ mod open;
 mod other_users;
 mod process;
 mod proof;
+mod replace;
 mod router;
 mod scope;
 mod several;

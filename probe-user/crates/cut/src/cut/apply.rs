@@ -18,7 +18,7 @@ use crate::{
     probe::lacks_link,
 };
 use netsplit_base::clock::BootInstant;
-use netsplit_host::within;
+use netsplit_host::{namespace_of, within};
 use netsplit_protocol::cut::{BackendChoice, Cut, CutId, CutRequest, CutStatus, PlannedHooks};
 use netsplit_spec::{
     cluster::{Protected, Target},
@@ -35,6 +35,7 @@ pub(super) fn apply_for(
     patience: Duration,
 ) -> Result<Option<Cut>, CutError> {
     check_privilege()?;
+    let request = &with_each_namespace_once(request);
     let connections = ssh_session::check(&request.plan, request.cut_own_session)?;
     protect::check_here(&request.plan, &request.protect)?;
     request.plan.nodes.iter().try_for_each(sockets::check)?;
@@ -78,6 +79,18 @@ pub(super) fn apply_for(
         }
         Outcome::NotStarted(error) => Err(error),
     }
+}
+
+/// Leaves out a node that only loses the replaced cut, if an earlier node is the same network namespace by another name.
+fn with_each_namespace_once(request: &CutRequest) -> CutRequest {
+    let mut request = request.clone();
+    if request.replaces.is_some() {
+        let mut seen = BTreeSet::new();
+        request.plan.nodes.retain(|node| {
+            namespace_of(&node.target).is_none_or(|id| seen.insert(id)) || !node.rules.is_empty()
+        });
+    }
+    request
 }
 
 /// Removes the edges to everyone from a node that has only `lo`, if their rule has an edge there.

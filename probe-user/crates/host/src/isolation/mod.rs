@@ -8,7 +8,7 @@ mod processes;
 mod users;
 
 use std::{
-    io,
+    env, io,
     sync::atomic::{AtomicBool, Ordering},
 };
 
@@ -43,11 +43,19 @@ impl IsolationError {
     }
 }
 
+/// The variable with the path of a sandbox's socket. All programs in the sandbox have it.
+pub const SANDBOX_VARIABLE: &str = "NETSPLIT_SANDBOX";
+
 static IS_ISOLATED: AtomicBool = AtomicBool::new(false);
 
 /// Returns whether this process has [entered](enter) namespaces that end with it.
 pub fn is_isolated() -> bool {
     IS_ISOLATED.load(Ordering::Relaxed)
+}
+
+/// Returns whether `/run` ends with this process or with its sandbox. The machine's named network namespaces are hidden then.
+pub fn has_own_run() -> bool {
+    is_isolated() || env::var_os(SANDBOX_VARIABLE).is_some_and(|socket| !socket.is_empty())
 }
 
 /// Returns in the first process of the new namespaces, which may manage them. `/run` is its own, and its network has only `lo`.

@@ -37,6 +37,8 @@ pub(super) fn make_own(has_user_namespace: bool) -> io::Result<()> {
             tracing::debug!(?name, %error, "an entry of /run is missing inside");
         }
     }
+    // So would systemd-resolved, if `nsswitch.conf` names it first. Most machines lack its socket.
+    let _ = mount_bind_recursive("/dev/null", "/run/systemd/resolve/io.systemd.Resolve");
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! The processes that stand between the caller and the work. Each passes signals on, and ends with the exit code of its child.
 
 use std::{
+    fs::File,
     io::{self, stdin},
     mem::MaybeUninit,
     process, ptr,
@@ -9,8 +10,8 @@ use std::{
 use rustix::{
     io::Errno,
     process::{
-        Pid, PidfdFlags, Signal, WaitOptions, getpgrp, getpid, kill_process, pidfd_open,
-        set_parent_process_death_signal, setsid, test_kill_process_group, wait,
+        Pid, PidfdFlags, Signal, WaitOptions, getpid, kill_process, pidfd_open,
+        set_parent_process_death_signal, setpgid, setsid, test_kill_process_group, wait,
     },
     termios::{tcgetpgrp, tcsetpgrp},
 };
@@ -45,22 +46,28 @@ pub(super) unsafe fn fork() -> io::Result<Option<Pid>> {
 /// Returns in a child, which the kernel kills when this process ends.
 pub(super) fn start_first_process() -> io::Result<()> {
     let parent = pidfd_open(getpid(), PidfdFlags::empty())?;
-    let had_terminal = tcgetpgrp(stdin()) == Ok(getpgrp());
+    let foreground = own_group().filter(|group| tcgetpgrp(stdin()) == Ok(*group));
     // The first process of a PID namespace would lose a signal that comes before it waits for one.
     set_blocked(true);
     // SAFETY: `enter` is called before any thread starts.
     if let Some(child) = unsafe { fork() }? {
         let code = wait_for(child);
         // An interactive shell cannot give the terminal back to a group outside its PID namespace.
-        if had_terminal
+        if let Some(own) = foreground
             && tcgetpgrp(stdin()).is_ok_and(|group| test_kill_process_group(group) == Err(Errno::SRCH))
         {
-            let _ = tcsetpgrp(stdin(), getpgrp());
+            let _ = tcsetpgrp(stdin(), own);
         }
         process::exit(code);
     }
     set_parent_process_death_signal(Some(Signal::KILL))?;
     if has_ended(&parent) { Err(io::Error::other("its parent has ended")) } else { Ok(()) }
+}
+
+/// Returns `None` if the group began outside this PID namespace. rustix takes that for impossible.
+fn own_group() -> Option<Pid> {
+    // SAFETY: it has no argument, and cannot fail.
+    Pid::from_raw(unsafe { libc::getpgrp() })
 }
 
 /// Does work in another process, which gets no signal from the terminal. Call it in the first process, while no other thread runs.
@@ -79,9 +86,13 @@ pub fn start_in_background(work: impl FnOnce()) -> io::Result<()> {
 pub fn continue_as_child() -> io::Result<()> {
     // SAFETY: no other thread runs.
     if let Some(child) = unsafe { fork() }? {
-        // A signal to the process group then reaches the child only once more, by way of the outer process.
+        // Otherwise it would pass on its own copy of a signal to the process group.
         let _ = setsid();
         process::exit(wait_for(child));
+    }
+    // The outer process passes such a signal on, too. Only a terminal needs the child in its group.
+    if File::open("/dev/tty").is_err() {
+        setpgid(None, None)?;
     }
     set_blocked(false);
     Ok(())

@@ -29,6 +29,8 @@ pub(super) struct SandboxCuts {
     partition: Option<Partition>,
     /// The other cuts that were made and not reverted.
     others: BTreeSet<CutId>,
+    /// The cuts that are meant for all nodes, such as an isolation.
+    covering: BTreeSet<CutId>,
     /// Whether this process can use eBPF. `None` before the first partition.
     has_ebpf: Option<bool>,
 }
@@ -61,7 +63,11 @@ impl SandboxCuts {
         }
         let enforced = self.begin(&id, request.clone(), nodes, agent)?;
         let old = self.partition.replace(Partition { id: id.clone(), nodes: planned, enforced });
+        if order.covers_all_nodes {
+            self.note_covering(&id);
+        }
         let Some(old) = old else { return Ok(id) };
+        self.covering.remove(&old.id);
         match old.enforced {
             EnforcedBy::PreparedSets => end_in_sets(&old.id, nodes)?,
             EnforcedBy::Datapaths if enforced == EnforcedBy::Datapaths && request.replaces.is_some() => {}
@@ -123,12 +129,15 @@ impl SandboxCuts {
         nodes: &mut Nodes,
         agent: &dyn Agent,
     ) -> Result<CutId, Refused> {
-        let CutOrder { mut request, replaces } = order;
+        let CutOrder { mut request, replaces, covers_all_nodes } = order;
         if let Some(old) = &replaces {
             request.replace(old, &nodes_in_force(old, &self.status(nodes, agent)?)?, nodes.inventory());
         }
         let id = apply_by_agent(request, agent)?;
         self.note_begun(&id);
+        if covers_all_nodes {
+            self.note_covering(&id);
+        }
         if let Some(old) = &replaces {
             self.revert(old, nodes, agent)?;
         }
@@ -140,9 +149,29 @@ impl SandboxCuts {
         self.others.insert(id.clone());
     }
 
+    pub(super) fn note_covering(&mut self, id: &CutId) {
+        self.covering.insert(id.clone());
+    }
+
+    /// Refuses a new node while a cut is in force that is meant for all nodes. It would reach each side.
+    pub(super) fn check_new_node(&self, name: &str, nodes: &Nodes, agent: &dyn Agent) -> Result<(), Refused> {
+        if self.covering.is_empty() {
+            return Ok(());
+        }
+        match self.status(nodes, agent)?.iter().find(|part| !part.expired && self.covering.contains(&part.id))
+        {
+            None => Ok(()),
+            Some(CutStatus { id, description, .. }) => Err(wrong(format!(
+                "the new node {name} would reach each side of the cut {id} ({description}); create the node before that cut, which needs no \
+                 program, or end the cut first"
+            ))),
+        }
+    }
+
     /// Notes that a cut has ended on all its nodes.
-    pub(super) fn note_ended(&mut self, id: &CutId) {
+    fn note_ended(&mut self, id: &CutId) {
         self.others.remove(id);
+        self.covering.remove(id);
         self.partition.take_if(|partition| partition.id == *id);
     }
 
@@ -194,14 +223,17 @@ impl SandboxCuts {
         Ok(outcomes.into_iter().collect::<Result<Vec<_>, _>>()?.concat())
     }
 
+    /// Also counts a cut that its time limit has ended, until the next cut removes it.
+    ///
     /// Fails if a cut is not in force everywhere, because the test would take that time for part of its fault.
     pub(super) fn hits(&self, id: Option<&CutId>, nodes: &Nodes, agent: &dyn Agent) -> Result<u64, Refused> {
         let mut parts = self.status(nodes, agent)?;
         if let Some(id) = id {
-            nodes_in_force(id, &parts)?;
             parts.retain(|part| part.id == *id);
+            if parts.is_empty() {
+                return Err(CutError::NoSuchCut(id.clone()).into());
+            }
         }
-        parts.retain(|part| !part.expired);
         if let Some(place) = parts.iter().flat_map(CutStatus::unenforced).next() {
             return Err(wrong(format!("a cut is not in force everywhere: {}", place.in_words())));
         }

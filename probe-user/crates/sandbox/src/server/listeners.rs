@@ -18,11 +18,12 @@ type Listener = (&'static str, SocketAddr);
 pub(super) fn unreachable_servers(nodes: &[(&Target, &BTreeSet<u16>)]) -> Vec<Vec<UnreachableServer>> {
     let listeners: Vec<_> =
         nodes.iter().map(|(target, _)| within(target, listeners).unwrap_or_default()).collect();
+    let of_all = nodes.iter().flat_map(|(_, declared)| *declared).copied().collect();
     let mut all = Vec::new();
     for (place, (own, (_, declared))) in listeners.iter().zip(nodes).enumerate() {
         let others =
             listeners.iter().enumerate().filter(|(other, _)| *other != place).flat_map(|(_, theirs)| theirs);
-        all.push(unreachable(own, declared, &others.map(|(_, address)| address.port()).collect()));
+        all.push(unreachable(own, declared, &of_all, &others.map(|(_, address)| address.port()).collect()));
     }
     all
 }
@@ -51,6 +52,7 @@ fn listeners() -> Vec<Listener> {
 fn unreachable(
     own: &[Listener],
     declared: &BTreeSet<u16>,
+    declared_by_any: &BTreeSet<u16>,
     ports_of_others: &BTreeSet<u16>,
 ) -> Vec<UnreachableServer> {
     let mut found = BTreeSet::new();
@@ -67,6 +69,7 @@ fn unreachable(
         }
         let (address, why) = match on_loopback.or(on_all) {
             Some(_) if declared.contains(&port) => continue,
+            Some(address) if declared_by_any.contains(&port) => (Some(address), WhyUnreachable::OfOtherNode),
             Some(address) => (Some(address), WhyUnreachable::Undeclared),
             None => (addresses.first(), WhyUnreachable::OtherLoopback),
         };
@@ -82,6 +85,9 @@ fn described(protocol: &str, address: SocketAddr, why: WhyUnreachable) -> Unreac
         WhyUnreachable::Undeclared => format!(
             "{server} at 127.0.0.1:{port}, because the port is not declared; add {port} to the node's ports"
         ),
+        WhyUnreachable::OfOtherNode => format!(
+            "{server} at 127.0.0.1:{port}, because another node has declared that port; give it a port of its own"
+        ),
         WhyUnreachable::OtherLoopback => {
             format!("{server}, because it listens only on {address}; let it listen on 127.0.0.1")
         }
@@ -95,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_server_needs_127_0_0_1_and_a_declared_port_or_the_nodes_own_address() {
-        use WhyUnreachable::{OtherLoopback, Undeclared};
+        use WhyUnreachable::{OfOtherNode, OtherLoopback, Undeclared};
         for (addresses, why) in [
             (&["127.0.0.1:7001"][..], None),
             (&["[::]:7001"], None),
@@ -104,12 +110,18 @@ mod tests {
             (&["127.0.0.2:7001"], Some(OtherLoopback)),
             (&["127.0.0.1:8000", "[::1]:8000"], Some(Undeclared)),
             (&["0.0.0.0:8000"], Some(Undeclared)),
+            (&["127.0.0.1:7002"], Some(OfOtherNode)),
             (&["10.77.0.2:8000"], None),
             (&["0.0.0.0:6379"], None),
             (&["127.0.0.1:6379"], Some(Undeclared)),
         ] {
             let own: Vec<_> = addresses.iter().map(|address| ("tcp", address.parse().unwrap())).collect();
-            let found = unreachable(&own, &BTreeSet::from([7001]), &BTreeSet::from([6379]));
+            let found = unreachable(
+                &own,
+                &BTreeSet::from([7001]),
+                &BTreeSet::from([7001, 7002]),
+                &BTreeSet::from([6379]),
+            );
             assert_eq!(
                 found.iter().map(|server| server.why).collect::<Vec<_>>(),
                 Vec::from_iter(why),

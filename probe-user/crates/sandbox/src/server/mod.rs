@@ -15,7 +15,6 @@ use std::{
     thread,
 };
 
-use rustix::net::sockopt::socket_peercred;
 use serde::Serialize;
 
 use crate::{
@@ -23,6 +22,7 @@ use crate::{
 };
 use cuts::SandboxCuts;
 use netsplit_base::{errors::in_a_line, private::Owner, threads::lock};
+use netsplit_host::residents::peer_of;
 use netsplit_protocol::agent::{Agent, RefusalReason, Refused};
 pub use nodes::node_target;
 use nodes::{Nodes, SandboxNode};
@@ -86,7 +86,7 @@ impl SandboxServer {
     }
 
     fn converse(&self, mut stream: &UnixStream, agent: &dyn Agent) -> io::Result<()> {
-        let caller = socket_peercred(stream).ok().map(|peer| peer.pid.as_raw_pid().cast_unsigned());
+        let caller = peer_of(stream);
         let mut reader = BufReader::new(stream);
         loop {
             let mut line = Vec::new();
@@ -131,6 +131,9 @@ impl SandboxServer {
             }
             SandboxRequest::Node { name, ports } => {
                 let created = nodes.get(&name).is_err();
+                if created {
+                    cuts.check_new_node(&name, nodes, agent)?;
+                }
                 nodes.declare(&name, &ports)?;
                 in_json(&self.declared(nodes.get(&name)?, created))
             }
@@ -146,6 +149,8 @@ impl SandboxServer {
                         "the node {name} cannot be removed while a cut is in force; heal first"
                     )));
                 }
+                // They have expired, and may name this node.
+                cuts.revert_all(nodes, agent)?;
                 nodes.remove(&name)?;
                 in_json(&EmptyAnswer {})
             }
@@ -163,6 +168,10 @@ impl SandboxServer {
             }
             SandboxRequest::Heal { cut } => {
                 in_json(&HitsRead { hits: cuts.heal(cut.as_ref(), nodes, agent)? })
+            }
+            SandboxRequest::CoversAllNodes { cut } => {
+                cuts.note_covering(&cut);
+                in_json(&EmptyAnswer {})
             }
             SandboxRequest::Agent { .. } => unreachable!("it was answered above"),
         }

@@ -37,6 +37,9 @@ use netsplit_spec::{
 /// The address of the sandbox's command. The nodes have those that follow.
 const OWN_ADDRESS: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 77, 0, 1), 24);
 
+/// The programs believe that they use `lo`, and send packets of its size.
+const MTU: u32 = 65_535;
+
 const MOST_NODES: usize = 250;
 
 /// The ports of all nodes fit into one netlink message.
@@ -78,7 +81,7 @@ impl Nodes {
     /// Sets up the calling thread's network namespace.
     pub(super) fn new(inventory_file: PathBuf) -> Result<Self, Refused> {
         configure().map_err(cannot("configure its network"))?;
-        network::add_bridge(&Target::Local, Some(OWN_ADDRESS)).map_err(cannot("create a bridge"))?;
+        network::add_bridge(&Target::Local, Some(OWN_ADDRESS), MTU).map_err(cannot("create a bridge"))?;
         let own_table = SandboxTable::create(BRIDGE).map_err(cannot("create its rules"))?;
         let of_machine = fs::read(HOSTS).map_err(cannot("read /etc/hosts"))?;
         let loopback_names =
@@ -207,7 +210,7 @@ impl Nodes {
         within(target, configure).map_err(cannot("enter a node"))?.map_err(&failed)?;
         let (own, port) =
             (Ipv4Net::new_assert(address, OWN_ADDRESS.prefix_len()), format!("v{}", address.octets()[3]));
-        network::connect(target, own, &Target::Local, &port).map_err(&failed)?;
+        network::connect(target, own, &Target::Local, &port, MTU).map_err(&failed)?;
         if self.all.len() >= MOST_NODES_WITH_ARP {
             let others: Vec<_> =
                 self.all.iter().map(|node| node.address).chain([OWN_ADDRESS.addr()]).collect();

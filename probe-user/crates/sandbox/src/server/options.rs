@@ -47,6 +47,7 @@ pub(super) struct CutOrder {
     pub(super) request: CutRequest,
     /// The cut that `--replace` names.
     pub(super) replaces: Option<CutId>,
+    pub(super) covers_all_nodes: bool,
 }
 
 /// Keeps the definition of the options, because building it takes longer than a change of a partition.
@@ -76,7 +77,7 @@ impl OptionReader {
         let policy = options.rule.policy().map_err(|rejected| wrong(rejected.in_lines()))?;
         // A node has only the address that the inventory has, so nothing needs to be looked up.
         let plan = resolve(&policy, &options.targets(&policy, nodes)?, &Roles::default());
-        Ok(options.order(plan.map_err(|error| unresolved(&error))?))
+        Ok(options.order(&policy, plan.map_err(|error| unresolved(&error))?))
     }
 
     /// `text` is that of a policy.
@@ -102,7 +103,7 @@ impl OptionReader {
                 .map_err(|refused| in_a_line(&refused))
         };
         let plan = resolve_asking(&policy, &options.targets(&policy, nodes)?, &mut Roles::default(), ask);
-        Ok(options.order(plan.map_err(|error| unresolved(&error))?))
+        Ok(options.order(&policy, plan.map_err(|error| unresolved(&error))?))
     }
 
     /// Also returns whether the words have an option of a rule.
@@ -135,7 +136,7 @@ impl CutOptions {
         Ok(Targets { cluster: nodes.inventory(), local: self.on.clone() })
     }
 
-    fn order(self, plan: Plan) -> CutOrder {
+    fn order(self, policy: &Policy, plan: Plan) -> CutOrder {
         let request = CutRequest {
             id: None,
             plan,
@@ -147,7 +148,7 @@ impl CutOptions {
             edges: Vec::new(),
             replaces: None,
         };
-        CutOrder { request, replaces: self.replace }
+        CutOrder { request, replaces: self.replace, covers_all_nodes: policy.covers_all_nodes() }
     }
 }
 

@@ -24,7 +24,7 @@ use crate::backend::{
     choice::choose_among, interfaces, links::Links, traffic::with_probes, warnings::warn_once,
 };
 use netsplit_base::{clock::BootInstant, errors::in_a_line};
-use netsplit_host::{missing_for_ebpf, pod::is_in_pod};
+use netsplit_host::{isolation::is_isolated, missing_for_ebpf, pod::is_in_pod};
 use netsplit_protocol::{
     cut::{Backend, BackendChoice, CutId, CutStatus, InForce, UnsupportedRule},
     traffic::CutTraffic,
@@ -44,7 +44,13 @@ impl Ebpf {
     pub(crate) fn missing() -> Option<String> {
         let lacks = missing_for_ebpf();
         if !lacks.is_empty() {
-            let fix = if is_in_pod() { format!(" ({POD_PRIVILEGE_FIX})") } else { String::new() };
+            let fix = if is_in_pod() {
+                format!(" ({POD_PRIVILEGE_FIX})")
+            } else if is_isolated() {
+                " (`sudo netsplit sandbox` and `sudo netsplit run` have it)".to_owned()
+            } else {
+                String::new()
+            };
             return Some(format!("netsplit lacks {}, which eBPF needs{fix}", lacks.join(", ")));
         }
         object::allow_locked_memory();

@@ -4,7 +4,7 @@ use std::fmt;
 
 use ipnet::IpNet;
 
-use super::super::{Peer, Port, Role, Terms};
+use super::super::{Peer, Policy, Port, Role, Terms};
 use crate::document::in_a_row;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,7 +107,22 @@ pub enum ShapeKind {
     Edge,
 }
 
+impl Policy {
+    /// Returns whether a topology is meant for all nodes, however many there are.
+    pub fn covers_all_nodes(&self) -> bool {
+        self.topologies.iter().any(|topology| topology.shape.covers_all_nodes())
+    }
+}
+
 impl Shape {
+    fn covers_all_nodes(&self) -> bool {
+        match self {
+            Self::Split { .. } | Self::Majority { .. } | Self::Bridge { .. } => true,
+            Self::Isolate { from: members, .. } | Self::Ring { nodes: members } if members.is_empty() => true,
+            _ => self.roles().any(|role| *role == Role::All),
+        }
+    }
+
     pub fn kind(&self) -> ShapeKind {
         match self {
             Self::Split { .. } => ShapeKind::Split,

@@ -66,10 +66,13 @@ fn set_name(set: usize) -> String {
 }
 
 /// Returns the sets and chains, in the form that a table's braces need. `arriving` is the hook for arrivals.
+///
+/// The kernel checks whether a hook can reject only if a rule leads there. So the first rule does, with an empty set.
 pub(super) fn chains(arriving: &str) -> String {
     let mut text = format!(
-        "chain {ARRIVING} {{ type filter hook {arriving} priority -501; }}
-        chain {SENDING} {{ type filter hook output priority 899; }}\n"
+        "chain {ARRIVING} {{ type filter hook {arriving} priority -501; jump {}; }}
+        chain {SENDING} {{ type filter hook output priority 899; }}\n",
+        FAULTS[1].chain(0)
     );
     for set in [0, 1] {
         let peers = set_name(set);

@@ -21,9 +21,9 @@ use netsplit_spec::{cluster::Inventory, policy::Policy};
 /// How long a cut waits for nodes that are starting.
 const LONGEST_START: Duration = Duration::from_secs(30);
 
-/// Run a command in a private network, in which it can partition its own processes. Needs no root.
+/// Let a test partition its own processes on 127.0.0.1, without root.
 ///
-/// In there, `netsplit node` starts programs as nodes. They keep 127.0.0.1 and their ports. `apply`, `status`, `revert` and `explain`
+/// It runs a command in a private network. In there, `netsplit node` starts programs as nodes. They keep 127.0.0.1 and their ports. `apply`, `status`, `revert` and `explain`
 /// take these nodes as their cluster, and see only this sandbox. Root's cuts use eBPF, and those of other users nftables.
 ///
 /// The command keeps your user, folder, variables and terminal, and reaches no network outside. When it ends, all other processes of

@@ -51,7 +51,17 @@ fn ci_runs_the_usual_tests_and_a_few_more() {
     assert_eq!(usual, names(""));
     assert_eq!(
         more,
-        ["javascript", "java", "workflows", "ebpf", "procedure", "ssh", "stress", "real-clients"]
+        [
+            "javascript",
+            "java",
+            "workflows",
+            "ebpf",
+            "procedure",
+            "ssh",
+            "stress",
+            "sandbox-examples",
+            "real-clients"
+        ]
     );
 }
 
@@ -67,11 +77,11 @@ fn every_part_runs_each_night() {
 #[test]
 fn each_command_installs_only_what_it_needs() {
     use Group::{
-        Bpftool, Browser, Containers, Demo, Docker, Guests, Kernel, Openssl, Pods, Procedure, Servers,
-        Shellcheck, Tests,
+        Bpftool, Browser, Containers, Demo, Docker, Guests, Kernel, Openssl, Pods, Procedure, Sandbox,
+        Servers, Shellcheck, Tests,
     };
     let groups = |options: &str| plan(options, |_| None).groups();
-    assert_eq!(groups(""), [Tests, Shellcheck, Demo, Openssl, Kernel, Bpftool, Browser]);
+    assert_eq!(groups(""), [Tests, Shellcheck, Demo, Openssl, Kernel, Bpftool, Sandbox, Browser]);
     assert_eq!(groups("--quick"), [Tests, Kernel, Openssl]);
     assert_eq!(groups("--part kernels"), [Guests]);
     assert_eq!(groups("--part failovers,procedure"), [Tests, Procedure]);
@@ -93,7 +103,7 @@ fn wrong_names_are_refused() {
 #[test]
 fn what_is_left_out_is_named_is_not_installed_and_fails_only_in_ci() {
     let plan = plan("", without_root);
-    assert_eq!(plan.reasons(), "  failover, psql, left-behind, client, cuts\n      no root");
+    assert_eq!(plan.reasons(), "  failover, psql, left-behind, sandbox, client, cuts\n      no root");
     assert!(!plan.groups().contains(&Group::Demo));
     plan.check(false).unwrap();
     assert!(matches!(plan.check(true), Err(Failure::HostCannot(why)) if why.ends_with("no root")));

@@ -5,7 +5,7 @@ use std::{net::SocketAddr, process::Command, time::Duration};
 use crate::{
     command::{Files, inventory, revert, status_json},
     cut::traffic::{Met, Server, new_connection},
-    harness::{Pair, holder, netsplit_command, output_of, poll_until, words},
+    harness::{Pair, holder, netsplit_command, output_of, poll_until, traces, words},
 };
 
 fn is_listed(id: &str) -> bool {
@@ -51,7 +51,7 @@ fn a_node_that_gets_no_new_rule_keeps_nothing_of_the_old_cut() {
         let met = [(&two, Pair::V4), (&one, Pair::PEER_V4)]
             .map(|(from, to)| new_connection(from, SocketAddr::new(to, 7001)));
         assert_eq!(met, [Met::Answer, Met::Refused], "{backend}");
-        assert_eq!(pair.traces(), Vec::<String>::new(), "{backend}");
+        assert_eq!(traces(&one), Vec::<String>::new(), "{backend}");
         on("one").run("apply", &["--replace", &old]).assert_ends(2, "is in force");
         revert(&new);
     }

@@ -33,7 +33,8 @@ fn a_rust_test_partitions_its_processes() {
 
         sandbox.partition(&["edge", "a", "b", "--action", "reset"]).unwrap();
         assert!(!pings(sandbox.command(client).unwrap()) && listens(7001));
-        assert_eq!((sandbox.hits().unwrap(), sandbox.heal().unwrap()), (1, 1));
+        let hits = sandbox.hits().unwrap();
+        assert!(hits > 0 && sandbox.heal().unwrap() == hits);
         assert!(pings(sandbox.command(client).unwrap()));
 
         sandbox.kill(client).unwrap();

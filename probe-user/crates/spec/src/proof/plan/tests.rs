@@ -318,15 +318,15 @@ fn a_proof_without_an_inventory_probes_from_the_node() {
         (
             "direction = 'both'\npeers = ['10.1.0.7', '10.2.0.0/24']",
             &[
-                "10.1.0.7 netns:db1 netns:db1 > 10.1.0.7:5432 Connect Silence by netns:db1/0 1",
-                "10.2.0.0/24 netns:db1 netns:db1 > 10.2.0.1:5432 Connect Silence by netns:db1/0 1",
+                "10.1.0.7 netns:db1 netns:db1 > 10.1.0.7:9 Connect Silence by netns:db1/0 1",
+                "10.2.0.0/24 netns:db1 netns:db1 > 10.2.0.1:9 Connect Silence by netns:db1/0 1",
             ],
         ),
         // The rule hits the answer. Only a host that the policy names may get a probe.
         (
             "peers = ['10.1.0.7', '10.2.0.0/24']",
             &[
-                "10.1.0.7 netns:db1 netns:db1 > 10.1.0.7:5432 Connect Silence by netns:db1/0 6",
+                "10.1.0.7 netns:db1 netns:db1 > 10.1.0.7:9 Connect Silence by netns:db1/0 6",
                 "10.2.0.0/24 netns:db1 - no inventory says how to enter it",
             ],
         ),
@@ -366,6 +366,6 @@ fn a_proof_takes_a_port_that_an_earlier_cut_leaves() {
         plan("[[rule]]\nnode = 'pg1'\nexcept = { peers = ['10.9.9.9'] }\naction = 'reset'", Some(&cluster));
     assert_eq!(
         in_words(&edges_to_prove(&later, Some(&cluster), &earlier.nodes)),
-        ["pg2 pg1 netns:pg2 > 10.0.0.1:9 Connect Reset by pg1/0 1"]
+        ["pg2 pg1 netns:pg2 > 10.0.0.1:7 Connect Reset by pg1/0 1"]
     );
 }

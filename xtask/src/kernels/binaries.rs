@@ -11,7 +11,7 @@ use crate::{
 ///
 /// They include real traffic and all packets of the corpus. Tests that wait for minutes are left out, because
 /// an emulated processor is about twenty times slower.
-pub(crate) const TESTS: [&str; 28] = [
+pub(crate) const TESTS: [&str; 30] = [
     "cut::adding_up::a_delay_works",
     "cut::armed::a_cut_starts",
     "cut::close::a_connection",
@@ -27,6 +27,7 @@ pub(crate) const TESTS: [&str; 28] = [
     "cut::lease::a_cut_ends",
     "cut::old_hosts::",
     "cut::process::one_program",
+    "cut::replace::a_node_that",
     "cut::router::a_dropped_departure",
     "cut::scope::vlan_traffic",
     "cut::who_was_hit::a_rule_without",
@@ -41,6 +42,7 @@ pub(crate) const TESTS: [&str; 28] = [
     "doctor::doctor_agrees",
     "revert_all::each_host",
     "revert_all::revert_all_leaves",
+    "sandbox::kit::each_fault",
     "verifier::",
 ];
 

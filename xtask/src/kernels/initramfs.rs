@@ -89,6 +89,7 @@ pub(super) fn make(
         "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n",
         0o644,
     )?;
+    write(&root.join("etc/hosts"), "127.0.0.1 localhost\n", 0o644)?;
     write(&root.join("init"), include_str!("init.sh"), 0o755)?;
     for program in PROGRAMS {
         let found = command::find(program).ok_or_else(|| {

@@ -83,6 +83,8 @@ impl Nodes {
         configure().map_err(cannot("configure its network"))?;
         network::add_bridge(&Target::Local, Some(OWN_ADDRESS), MTU).map_err(cannot("create a bridge"))?;
         let own_table = SandboxTable::create(BRIDGE).map_err(cannot("create its rules"))?;
+        // The kernel may have loaded connection tracking only now.
+        configure().map_err(cannot("configure its network"))?;
         let of_machine = fs::read(HOSTS).map_err(cannot("read /etc/hosts"))?;
         let loopback_names =
             loopback_names(&String::from_utf8_lossy(&of_machine), &uname().nodename().to_string_lossy());
@@ -342,7 +344,7 @@ fn check_name(name: &str) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Sets the sysctls of the calling thread's network namespace, before it gets an interface.
+/// Sets the sysctls of the calling thread's network namespace. Call it before that gets an interface.
 fn configure() -> io::Result<()> {
     let set = |name: &str, value: &str| fs::write(Path::new("/proc/sys/net").join(name), value);
     // NAT sends packets of 127.0.0.1 to other nodes.

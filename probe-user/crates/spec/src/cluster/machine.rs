@@ -23,7 +23,9 @@ impl Inventory {
 
     /// Returns whether several nodes run on one host.
     pub fn has_shared_host(&self) -> bool {
-        self.nodes.iter().any(|node| self.nodes_beside(node).next().is_some())
+        let mut seen = BTreeSet::new();
+        let repeats_a_transport = self.nodes.iter().any(|node| !seen.insert(&node.transport));
+        repeats_a_transport && self.nodes.iter().any(|node| self.nodes_beside(node).next().is_some())
     }
 
     /// Returns 22, and the other ports that the targets name for SSH. A port that a server of the cluster has is not among them: a router

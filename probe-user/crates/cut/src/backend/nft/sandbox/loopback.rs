@@ -17,6 +17,9 @@ use super::{
 /// The ports of the other nodes, each with its node's address.
 const ELSEWHERE: &str = "elsewhere";
 
+/// The same ports as a set. Linux 6.1 cannot only ask whether a map has a key.
+const FOREIGN: &str = "foreign";
+
 /// The node's own ports.
 const OWN: &str = "own";
 
@@ -28,11 +31,12 @@ const OWN: &str = "own";
 pub(super) fn chains(interface: &str) -> String {
     format!(
         "map {ELSEWHERE} {{ type inet_service : ipv4_addr; }}
+        set {FOREIGN} {{ typeof udp dport; }}
         set {OWN} {{ typeof udp dport; }}
         set senders {{ typeof udp dport; flags dynamic; size 65535; }}
         chain untracked {{
             type filter hook output priority -300;
-            ip daddr 127.0.0.1 udp dport != @{ELSEWHERE} udp dport != @senders notrack
+            ip daddr 127.0.0.1 udp dport != @{FOREIGN} udp dport != @senders notrack
         }}
         chain to_node {{
             type nat hook output priority -100;
@@ -68,22 +72,22 @@ impl SandboxTable {
 
     /// Leads these ports of 127.0.0.1 to other nodes.
     pub fn lead_away(&self, ports: &[(u16, Ipv4Addr)]) -> Result<(), NftError> {
-        let add = |(port, node): &(u16, Ipv4Addr)| {
+        let mut changes = Vec::new();
+        for (port, node) in ports {
             // `NFTA_SET_ELEM_DATA`
-            element(
-                Verb::AddElements,
-                ELSEWHERE,
-                &port.to_be_bytes(),
-                &[nested(2, &[attribute(1, &node.octets())])],
-            )
-        };
-        self.transactions.commit(&ports.iter().map(add).collect::<Vec<_>>())
+            let address = nested(2, &[attribute(1, &node.octets())]);
+            changes.push(element(Verb::AddElements, ELSEWHERE, &port.to_be_bytes(), &[address]));
+            changes.push(element(Verb::AddElements, FOREIGN, &port.to_be_bytes(), &[]));
+        }
+        self.transactions.commit(&changes)
     }
 
     /// Stops leading these ports to another node.
     pub fn take_back(&self, ports: &[u16]) -> Result<(), NftError> {
-        let delete = |port: &u16| element(Verb::DeleteElements, ELSEWHERE, &port.to_be_bytes(), &[]);
-        self.transactions.commit(&ports.iter().map(delete).collect::<Vec<_>>())
+        let delete = |port: &u16| {
+            [ELSEWHERE, FOREIGN].map(|set| element(Verb::DeleteElements, set, &port.to_be_bytes(), &[]))
+        };
+        self.transactions.commit(&ports.iter().flat_map(delete).collect::<Vec<_>>())
     }
 
     /// Forgets where NAT has led each flow.

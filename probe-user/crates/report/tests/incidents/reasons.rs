@@ -142,3 +142,17 @@ fn two_actions_in_a_row_each_have_their_own_end() {
         &[],
     );
 }
+
+#[test]
+fn a_leader_that_took_writes_from_its_own_host_is_not_called_stalled() {
+    check("master-in-minority", &["Why clients could not write for 1.0 s"], &["took no writes"]);
+}
+
+#[test]
+fn a_standby_that_goes_down_in_a_long_outage_has_its_own_time() {
+    check(
+        "wrong-node-fenced",
+        &["No standby was up: PostgreSQL on pg2 did not run (seen from +27.4 s)."],
+        &[],
+    );
+}

@@ -15,12 +15,11 @@ use crate::causes::{
 };
 use netsplit_spec::document::in_a_row;
 
-/// Returns one sentence. It has the times if the obstacle did not last for nearly the whole phase.
+/// Returns one sentence. It has the times if the obstacle began after the phase, or ended before it.
 pub(super) fn sentence(run: &Run<'_>, obstacle: &Obstacle, phase: &Stretch) -> String {
     let [from, to] = [obstacle.time.start, obstacle.time.end].map(|at| run.zero.seconds(at));
-    let slack = TO_NOTICE.max(phase.length() / 10);
-    let begins_late = obstacle.time.start > phase.from + slack;
-    let ends_early = obstacle.time.end + slack < phase.to;
+    let begins_late = obstacle.time.start > phase.from + TO_NOTICE;
+    let ends_early = obstacle.time.end + TO_NOTICE < phase.to;
     let time = match (begins_late, ends_early) {
         (false, false) => String::new(),
         (true, false) => format!(" (seen from {from:+.1} s)"),

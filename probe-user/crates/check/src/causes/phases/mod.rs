@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::causes::{Advice, Quote, Run};
 use netsplit_base::clock::BootInstant;
-use netsplit_history::{ClientHistory, Outage, View};
+use netsplit_history::{ClientHistory, Outage, View, WRITE_PAUSE};
 use netsplit_spec::clients::Session;
-use state::Moment;
 pub(crate) use state::Seen;
+use state::{By, Moment, is_beside};
 pub(crate) use words::{PhaseWords, in_words};
 
 /// Observers see one change at slightly different moments. A state that lasts for less than this is a part of its neighbour.
@@ -170,7 +170,35 @@ pub(crate) fn divide(run: &Run<'_>, wait: Wait<'_>) -> Vec<Stretch> {
             all[place - 1].seen = all[place].seen.clone();
         }
     }
-    without_flickers(joined(&all))
+    let mut all = without_flickers(joined(&all));
+    for stretch in &mut all {
+        if stretch.seen.state == PhaseState::LeaderStalled && was_only_slow(run, stretch) {
+            stretch.seen = Seen { state: PhaseState::Unknown, node: None, by: By::Nothing };
+        }
+    }
+    joined(&all)
+}
+
+/// Returns when the client on the leader's host had an acknowledgement within a phase.
+fn acknowledged_beside(run: &Run<'_>, stretch: &Stretch) -> Vec<BootInstant> {
+    let Some(leader) = &stretch.seen.node else { return Vec::new() };
+    // The clients meet the start and the end of a stall at slightly different moments.
+    let margin = TO_NOTICE.min(stretch.length() / 10);
+    let inside = stretch.from + margin..stretch.to - margin;
+    let beside = run.history.clients.iter().filter(|client| is_beside(client, leader));
+    let ends = beside.flat_map(ClientHistory::acknowledged).map(|write| write.end);
+    ends.filter(|end| inside.contains(end)).collect()
+}
+
+/// Returns whether writes on the leader's host went on throughout a phase. Then the leader or the clients can have been slow.
+fn was_only_slow(run: &Run<'_>, stretch: &Stretch) -> bool {
+    let mut moments = acknowledged_beside(run, stretch);
+    if moments.is_empty() {
+        return false;
+    }
+    moments.extend([stretch.from, stretch.to]);
+    moments.sort_unstable();
+    moments.array_windows().all(|[one, next]| next.since(*one) < WRITE_PAUSE)
 }
 
 /// Returns the moments at which the state can change, with both ends.

@@ -253,7 +253,7 @@ impl Moment<'_> {
     }
 }
 
-fn is_beside(client: &ClientHistory, node: &str) -> bool {
+pub(super) fn is_beside(client: &ClientHistory, node: &str) -> bool {
     client.is_beside() && client.plan.as_ref().is_some_and(|plan| plan.machine.as_deref() == Some(node))
 }
 

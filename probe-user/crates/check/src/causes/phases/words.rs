@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Phase, PhaseState, Stretch, TO_NOTICE, Wait, state::By};
+use super::{Phase, PhaseState, Stretch, TO_NOTICE, Wait, acknowledged_beside, state::By};
 use crate::causes::{
     Explained, Run,
     fatal::quoted,
@@ -112,6 +112,9 @@ fn sentence(run: &Run<'_>, system: &dyn Explained, stretch: &Stretch) -> String 
         (PhaseState::LeaderUnreachable, _) => {
             let role = if is_peer { "peer" } else { "leader" };
             format!("The {role} {node} took writes on its own host, but the client got no answer.")
+        }
+        (PhaseState::LeaderStalled, _) if !acknowledged_beside(run, stretch).is_empty() => {
+            format!("{led}, but even writes from its own host had to wait.")
         }
         (PhaseState::LeaderStalled, By::EveryPeer) => {
             "No peer took writes, not even from its own host.".to_owned()

@@ -7,7 +7,7 @@ use crate::{
     verdict::survivals,
 };
 use netsplit_history::{Figure, WRITE_PAUSE};
-use netsplit_run::compare::{Combination, Reading, Spread, Strength, Unit};
+use netsplit_run::compare::{Combination, Reading, Spread, Strength, Unit, runs_needed};
 use netsplit_spec::document::in_a_row;
 
 /// A question, with the measure that answers it.
@@ -177,7 +177,10 @@ fn by_level<'l>(values: impl Iterator<Item = (String, &'l str)>) -> String {
 fn differences(table: &MedianTable<'_>) -> Option<String> {
     let has = |strength| table.differences.iter().any(|one| one.strength == strength);
     if has(Strength::TooFew) && !has(Strength::Larger) {
-        return Some("Too few runs to tell a difference from noise: raise `--repeat`.".to_owned());
+        return Some(format!(
+            "Too few runs to tell a difference from noise. A clear one shows if each value has {} runs with a result: raise `--repeat`.",
+            runs_needed(table.cells.len())
+        ));
     }
     let pairs = grouped(table.differences.iter().map(|one| ((&one.one, &one.other), one.strength)));
     let words = pairs.iter().map(|((level, other), strengths)| {

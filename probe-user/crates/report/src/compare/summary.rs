@@ -19,6 +19,7 @@ use netsplit_run::{
     compare::{ComparedRun, Comparison},
     suite::SuiteVerdict,
 };
+use netsplit_spec::document::{counted, in_a_row};
 
 pub(super) fn blocks(comparison: &Comparison, tables: &[MedianTable<'_>]) -> Vec<Block> {
     let mut blocks = not_passed(comparison);
@@ -46,19 +47,41 @@ fn figures_that_count(comparison: &Comparison) -> Vec<(&str, &Figures)> {
     counted.filter_map(|run| Some((run.directory.as_str(), run.figures.as_ref()?))).collect()
 }
 
-/// Counts the runs of each verdict but PASS, and gives the reason of the first one.
+/// Says under which variants each verdict but PASS came, and gives the reason of its first run.
 fn not_passed(comparison: &Comparison) -> Vec<Block> {
     let with_reason = all_runs(comparison)
         .filter_map(|run| Some((verdict_of(run), (&run.directory, run.reason.as_ref()?))));
-    let made = all_runs(comparison).count();
     let mut blocks = Vec::new();
     for (verdict, runs) in grouped(with_reason) {
         let (name, reason) = runs[0];
         let word = Text::from(verdict.to_string()).tone(tone(verdict)).strong();
-        let share = format!("  in {} of {made} runs. In {name}: ", runs.len());
+        let share = format!("  in {}. In {name}: ", share_by_variant(comparison, verdict));
         blocks.push(Block::Paragraph(word + share + Text::with_code(reason)));
     }
     blocks
+}
+
+/// Counts the runs with a verdict: `4 of 4 runs with action drop; 1 of 4 runs with action reject`.
+fn share_by_variant(comparison: &Comparison, verdict: SuiteVerdict) -> String {
+    let made = all_runs(comparison).count();
+    if all_runs(comparison).all(|run| verdict_of(run) == verdict) {
+        return format!("{made} of {}", counted(made, "run"));
+    }
+    let mut shares = Vec::new();
+    for cell in &comparison.cells {
+        let count = cell.runs.iter().filter(|run| verdict_of(run) == verdict).count();
+        if count == 0 {
+            continue;
+        }
+        let mut share = format!("{count} of {}", counted(cell.runs.len(), "run"));
+        if comparison.cells.len() > 1 {
+            let levels = comparison.factors.iter().zip(&cell.levels);
+            let settings = levels.map(|(factor, level)| format!("{} {level}", factor.key));
+            share = format!("{share} with {}", in_a_row(settings, "and"));
+        }
+        shares.push(share);
+    }
+    shares.join("; ")
 }
 
 fn deviations_from_plan(comparison: &Comparison) -> Vec<String> {

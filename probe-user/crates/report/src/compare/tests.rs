@@ -50,11 +50,15 @@ fn the_summary_shows_a_lower_bound_and_an_unknown_run() {
     run.figures.as_mut().unwrap().outage.at_least = true;
     (run.verdict, run.reason) = (Some(RunVerdict::Unknown), Some("too short".to_owned()));
     for report in [markdown(&comparison), html(&comparison, &Pictures::new())] {
-        assert!(report.contains("UNKNOWN") && report.contains("  in 1 of 30 runs"), "{report}");
+        assert!(
+            report.contains("UNKNOWN")
+                && report.contains("  in 1 of 5 runs with action drop and ports 5432."),
+            "{report}"
+        );
     }
     let text = super::closing(&comparison, Paint::Plain, 120);
     assert!(
-        text.lines().nth(1).unwrap().starts_with("UNKNOWN  in 1 of 30 runs") && text.contains("≥ 26.8 s"),
+        text.lines().nth(1).unwrap().starts_with("UNKNOWN  in 1 of 5 runs") && text.contains("≥ 26.8 s"),
         "{text}"
     );
 }

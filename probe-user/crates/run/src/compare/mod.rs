@@ -30,7 +30,7 @@ pub(crate) use postgres::MEASURES as OF_POSTGRES;
 pub use result::{Combination, ComparedRun, Comparison, Difference, Given, Named, Strength};
 pub use runner::run;
 pub(crate) use statistics::SIGNIFICANCE;
-pub use statistics::Spread;
+pub use statistics::{Spread, runs_needed};
 pub(crate) use system::check_described_factor;
 pub use system::{MEASURES, check_factors};
 pub use variant::variants_of_text;

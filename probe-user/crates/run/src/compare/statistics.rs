@@ -84,6 +84,16 @@ pub(super) fn least_chance(one: usize, other: usize, pairs: usize) -> f64 {
     chance(&numbers[..one], &numbers[one..]).map_or(1.0, |least| (least * real(pairs)).min(1.0))
 }
 
+/// Returns how many runs each of this many levels needs before a difference can be larger than the noise.
+pub fn runs_needed(levels: usize) -> usize {
+    let pairs = levels * levels.saturating_sub(1) / 2;
+    let mut runs = 1;
+    while least_chance(runs, runs, pairs) >= SIGNIFICANCE {
+        runs += 1;
+    }
+    runs
+}
+
 /// Corrects the probabilities for their number by Holm's method, and keeps their order.
 pub(super) fn holm(chances: &[f64]) -> Vec<f64> {
     let mut order: Vec<usize> = (0..chances.len()).collect();
@@ -134,6 +144,11 @@ mod tests {
         assert_eq!(chance(&[NEVER; 5], &[NEVER; 5]), Some(1.0));
         assert_eq!(chance(&[], &[1.0]), None);
         assert!(close(least_chance(5, 5, 1), 0.012_185_780));
+    }
+
+    #[test]
+    fn more_levels_need_more_runs() {
+        assert_eq!([2, 3, 4].map(runs_needed), [4, 5, 6]);
     }
 
     #[test]

@@ -76,8 +76,9 @@ fn lies_within(longer: Outage, shorter: Outage) -> bool {
 fn describe(run: &Run<'_>, wait: Wait<'_>, timeline: &Timeline, causes: &[Cause]) -> Cause {
     let outage = wait.outage;
     let bound = if outage.end.is_none() || has_gap(wait) { "at least " } else { "" };
+    let stopped = if wait.client.had_before_a_gap(outage) { "still failed" } else { "also stopped" };
     let what = format!(
-        "Writes also stopped at {:+.1} s, for {bound}{}.",
+        "Writes {stopped} at {:+.1} s, for {bound}{}.",
         run.zero.seconds(outage.begin),
         lasted(outage.begin, outage.seen_until)
     );

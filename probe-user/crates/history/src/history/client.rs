@@ -73,6 +73,16 @@ impl ClientHistory {
         waits_of(Session::Kept).chain(waits_of(Session::New)).collect()
     }
 
+    /// Returns whether an outage is the rest of one that the client already had before a gap.
+    pub fn had_before_a_gap(&self, outage: Outage) -> bool {
+        let waits = [Session::Kept, Session::New]
+            .into_iter()
+            .flat_map(|session| whole_waits(self.writes_of(session)));
+        waits.map(|wait| wait.without(&self.gaps)).any(|parts| {
+            parts.iter().take_while(|part| **part != outage).any(Outage::is_stop) && parts.contains(&outage)
+        })
+    }
+
     /// Returns the waits that were long enough to be outages.
     pub fn stops(&self) -> Vec<Outage> {
         self.waits().into_iter().map(|(_, wait)| wait).filter(Outage::is_stop).collect()

@@ -41,6 +41,9 @@ pub(super) fn harm_as_a_clause(harm: &Harm<'_>) -> String {
 pub(super) fn harm_began(harm: &Harm<'_>) -> Option<String> {
     let holders = in_a_row(&harm.holders, "and");
     Some(match harm.kind {
+        HarmKind::Outage if harm.client.is_some_and(|client| client.had_before_a_gap(harm.time)) => {
+            "netsplit saw its client again, and writes still failed.".to_owned()
+        }
         HarmKind::Outage => "Writes stopped.".to_owned(),
         HarmKind::PartialOutage => format!("Writes stopped at {holders}."),
         HarmKind::LostWrites => return None,

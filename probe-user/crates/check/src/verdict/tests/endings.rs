@@ -1,6 +1,9 @@
 //! What has ended an outage, or a fault.
 
-use crate::verdict::{RunResult, RunVerdict};
+use crate::{
+    causes::LineKind,
+    verdict::{RunResult, RunVerdict},
+};
 use netsplit_history::{OutageEnd, app};
 use netsplit_protocol::events::{
     Acted, ClusterView, GapCause, MemberList, Source, StepEffect, StepEffects, StepMark,
@@ -155,4 +158,20 @@ fn an_outage_that_a_step_has_ended_before_its_limit_is_not_harmless() {
     let mut result = judged(story, "power_off = true, node = 'pg1'", "power_on = true, node = 'pg1'");
     (result.verdict, result.figures.outage.limit) = (RunVerdict::Pass, Some(20.0));
     assert_eq!(result.doubt().unwrap(), "writes came back only after the step `second`");
+}
+
+#[test]
+fn writes_do_not_stop_a_second_time_after_a_stall_of_netsplit() {
+    // The longer part of the outage comes first, and then last.
+    for (stall, again) in [(20.0, 26.0), (6.0, 12.0)] {
+        let story = Story::healthy().writing(-8.0, 0.1).write(stall, stall - 0.1, "failed");
+        let story = story.gap(stall, Some(again), GapCause::Stall, &app());
+        let story = story.write(34.0, 34.0 - again, "failed").writing(34.1, 50.0);
+        let result = judged(story, "power_off = true, node = 'pg1'", "power_on = true, node = 'pg1'");
+        let lines = result.reasons.iter().flat_map(|reason| &reason.lines);
+        let mut of_the_harm: Vec<_> = lines.filter(|line| line.kind == LineKind::Harm).collect();
+        of_the_harm.sort_by(|one, other| one.at_s.total_cmp(&other.at_s));
+        let said: Vec<_> = of_the_harm.iter().map(|line| line.text.as_str()).collect();
+        assert_eq!(said, ["Writes stopped.", "netsplit saw its client again, and writes still failed."]);
+    }
 }

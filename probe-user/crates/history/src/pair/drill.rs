@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{SiteRole, paired_sites};
 use crate::{
-    ActionDone, ClientHistory, History, Outage, RESOLUTION, Unseen, View, Zero, checkpoint, health::replays,
-    milliseconds,
+    ActionDone, ClientHistory, History, Outage, OutageEnd, RESOLUTION, Unseen, View, Zero, checkpoint,
+    health::replays, milliseconds,
 };
 use netsplit_base::clock::BootInstant;
 use netsplit_protocol::events::{Checkpoint, Event, InsideState, LogEntry, PairedSite, StepEffect, StepMark};
@@ -21,6 +21,9 @@ pub struct PairResult {
     pub sites: Vec<SiteAtEnd>,
     /// Each time that the other site began to take writes.
     pub moves: Vec<SiteMove>,
+    /// Whether each outage that the cluster did not end was the move itself: a step took a site away, and a `promote` ended the outage.
+    #[serde(default)]
+    pub only_moves_needed_help: bool,
     /// The nodes whose Patroni logged a rewind or a new copy.
     pub rebuilt: Vec<RebuiltNode>,
     /// The number of a timeline that each site has written on its own.
@@ -123,6 +126,7 @@ impl PairResult {
                 .map(|site| at_end(site, so_far, &terms, history, unfinished.is_some()))
                 .collect(),
             moves: (1..terms.len()).map(|place| site_move(&terms, place, history, zero)).collect(),
+            only_moves_needed_help: only_moves_needed_help(history),
             rebuilt: ordered.iter().filter_map(|event| rebuilt(event, zero)).collect(),
             twin_timeline: twin_timeline(ordered, &sites),
             unfinished,
@@ -150,6 +154,30 @@ fn terms<'e>(ordered: &[&Event], sites: &[&'e PairedSite]) -> Vec<Term<'e>> {
         }
     }
     terms
+}
+
+fn only_moves_needed_help(history: &History) -> bool {
+    history.behind_the_rto().filter(|client| is_a_writer(client)).all(|client| {
+        client.stops().into_iter().all(|outage| {
+            let end = OutageEnd::of(outage, client, history);
+            !end.needed_help() || is_a_move(outage, &end, history)
+        })
+    })
+}
+
+/// Returns whether an outage began with the demotion or the loss of a site, and ended with a promotion.
+fn is_a_move(outage: Outage, end: &OutageEnd, history: &History) -> bool {
+    let actions = &history.layout.actions;
+    let is_the_promotion =
+        |action: &ActionDone| action.effect == StepEffect::Promote && end.step() == Some(&action.what);
+    let at_its_start = outage.begin - history.layout.failover..outage.begin + RESOLUTION;
+    let took_a_site = |action: &ActionDone| {
+        matches!(
+            action.effect,
+            StepEffect::Demote | StepEffect::Machines { are_off: true, names_a_site: true }
+        ) && at_its_start.contains(&action.began)
+    };
+    actions.iter().any(is_the_promotion) && actions.iter().any(took_a_site)
 }
 
 fn changes_of<'h>(
@@ -211,13 +239,15 @@ impl AfterMove {
         // A client can find the new primary before an observer does.
         let time = self.since - RESOLUTION..self.next - RESOLUTION;
         let mut outages: Vec<_> = client.waits().into_iter().map(|(_, wait)| wait).collect();
-        outages.retain(|outage| time.contains(&outage.seen_until) || self.is_outlasted_by(outage));
+        outages.retain(|outage| {
+            time.contains(&outage.end.unwrap_or(outage.seen_until)) || self.is_outlasted_by(outage)
+        });
         outages
     }
 
     /// Returns whether the client did not reach the new primary before the next move.
     fn is_outlasted_by(&self, outage: &Outage) -> bool {
-        outage.begin < self.since && outage.seen_until >= self.next - RESOLUTION
+        outage.begin < self.since && outage.end.unwrap_or(outage.seen_until) >= self.next - RESOLUTION
     }
 
     /// Returns the seconds of the longest one, up to the next move.
@@ -237,6 +267,10 @@ impl AfterMove {
             let outages = self.outages(client);
             seconds = Some(self.longest(&outages).max(seconds.unwrap_or_default()));
             at_least |= outages.iter().any(is_open) || client.gaps.iter().any(can_hide);
+            for stop in outages.iter().filter(|outage| outage.is_stop()) {
+                let (from, to) = (stop.begin - RESOLUTION, stop.seen_until + RESOLUTION);
+                at_least |= client.gaps.iter().any(|gap| gap.is_long() && gap.overlaps(from, to));
+            }
         }
         (seconds, at_least)
     }

@@ -4,13 +4,13 @@ use maud::{Html, html};
 
 use super::{
     document::Suite,
+    run::SuiteRun,
     table::{decided_by, tone},
 };
 use crate::{
     Tone,
     document::{Block, Drawing, Text},
     page::shortened,
-    verdict::needed_help,
 };
 use netsplit_check::verdict::figures::{InWords, all_rows, rows};
 use netsplit_history::{Accepted, FigureKind, Figures, Harm};
@@ -82,7 +82,8 @@ impl<'r> TestLine<'r> {
             test,
             outage_s: longest.map_or(0.0, |figures| seconds(figures).max(0.0)),
             outage: longest.map_or_else(|| "–".to_owned(), |figures| rows(figures)[0].short()),
-            needs_a_look: runs.iter().any(|run| run.outage.accepted == Accepted::No || needed_help(run)),
+            needs_a_look: runs.iter().any(|run| run.outage.accepted == Accepted::No)
+                || suite.runs_of(test).any(SuiteRun::needed_help),
             marks: Mark::ALL.into_iter().filter(|mark| runs.iter().any(|run| mark.is_in(run))).collect(),
         }
     }

@@ -3,10 +3,10 @@
 use super::Runs;
 use crate::{
     document::Link,
-    verdict::{has_results_in_a_suite, is_grave},
+    verdict::{end_with_help, has_results_in_a_suite, is_grave},
 };
 use netsplit_check::verdict::RunResult;
-use netsplit_history::{Accepted, FigureKind, Figures};
+use netsplit_history::{Accepted, FigureKind, Figures, OutageEnd};
 use netsplit_run::{
     rebuild::INVENTORY,
     suite::{RunRecord, ScenarioRecord, SuiteResult, SuiteVerdict},
@@ -49,6 +49,24 @@ impl<'r> SuiteRun<'r> {
             });
         }
         all
+    }
+
+    /// Returns whether the cluster did not end an outage by itself. The move of a drill is none: a standby cluster never promotes itself.
+    pub(super) fn has_lasting_outage(&self) -> bool {
+        self.figures.as_ref().and_then(end_with_help).is_some() && !self.has_moved_a_site()
+    }
+
+    /// Returns whether it has moved the primary to the other site, and needed no other help.
+    pub(super) fn has_moved_a_site(&self) -> bool {
+        let pair = self.result.and_then(|result| result.pair.as_ref());
+        pair.is_some_and(|pair| !pair.moves.is_empty() && pair.only_moves_needed_help)
+    }
+
+    /// Returns whether it has a lasting outage, or an application that did not come back by itself.
+    pub(super) fn needed_help(&self) -> bool {
+        let applications = self.figures.iter().flat_map(|figures| &figures.applications);
+        self.has_lasting_outage()
+            || applications.flat_map(|application| &application.end).any(OutageEnd::needed_help)
     }
 
     pub(super) fn link(&self) -> Option<Link> {

@@ -13,7 +13,7 @@ use crate::{
     environment::signature,
     figures, pair,
     text::{grouped, version_number},
-    verdict::{ABOUT_INCONCLUSIVE_RUNS, needed_help, survivals, verdict_in_title, warnings_beside},
+    verdict::{ABOUT_INCONCLUSIVE_RUNS, survivals, verdict_in_title, warnings_beside},
 };
 use netsplit_check::verdict::figures::{harms, waited_longer};
 use netsplit_history::{Accepted, FigureKind, Warning};
@@ -25,7 +25,7 @@ pub(super) const ALL_FINDINGS: &str = "findings";
 pub(super) const LIMITS: &str = "limits";
 
 const MEANING_OF_SAFE: &str =
-    "A test can expect harm. A safe one had at most an outage or stale reads, and recovered by itself.";
+    "A test can expect harm. A safe one had at most an outage or stale reads, and recovered by itself";
 
 /// Returns the suite's verdict, with the harm that PASS would hide.
 pub(super) fn verdict(suite: &Suite<'_>, findings: &[Finding<'_>]) -> Text {
@@ -96,7 +96,7 @@ pub(super) fn blocks(suite: &Suite<'_>, findings: &[Finding<'_>], verdict: &Text
     blocks
 }
 
-/// Returns whether a run is known to have done no harm other than stale reads, or an outage that the cluster ended within its limit.
+/// Returns whether a run is known to have done no harm other than stale reads, or an outage within its limit that needed no help.
 fn is_safe(run: &SuiteRun<'_>) -> bool {
     let Some(figures) = &run.figures else { return false };
     let has_recovered = run.result.is_some_and(|result| result.grounds.recovery.holds == Accepted::Yes);
@@ -106,7 +106,7 @@ fn is_safe(run: &SuiteRun<'_>) -> bool {
         && figures.each().iter().all(|figure| !figure.is_open())
         && harms(figures).is_empty()
         && !figures.warnings.iter().any(|warning| matches!(warning, Warning::FailedReads { .. }))
-        && !needed_help(figures)
+        && !run.needed_help()
 }
 
 fn is_inconclusive(verdict: SuiteVerdict) -> bool {
@@ -164,7 +164,9 @@ fn counts(suite: &Suite<'_>) -> String {
 
 fn beside_the_verdict(suite: &Suite<'_>) -> Vec<Text> {
     let SuiteResult { totals, repeat, reason, .. } = suite.result;
-    let mut lines = vec![MEANING_OF_SAFE.to_owned()];
+    let has_a_drill = suite.runs.iter().any(SuiteRun::has_moved_a_site);
+    let or_by_the_drill = if has_a_drill { " or by a planned promotion" } else { "" };
+    let mut lines = vec![format!("{MEANING_OF_SAFE}{or_by_the_drill}.")];
     if *repeat > 1 {
         lines.push(format!(
             "{} of {} runs passed, each test to be run {repeat} times.",

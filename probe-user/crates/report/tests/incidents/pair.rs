@@ -102,3 +102,11 @@ fn a_good_run_also_passes_under_todays_defaults() {
         assert_eq!(result.verdict, RunVerdict::Pass, "{name}: {:?}", result.reason);
     }
 }
+
+#[test]
+fn the_outages_of_a_drill_are_its_moves() {
+    for name in ["planned-move", "site-loses-power"] {
+        let (result, text) = run(name);
+        assert!(result.pair.unwrap().only_moves_needed_help, "{text}");
+    }
+}

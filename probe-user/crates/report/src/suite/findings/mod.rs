@@ -7,7 +7,7 @@ mod words;
 use std::cmp::Reverse;
 
 use super::run::SuiteRun;
-use crate::{summary::longest_phase, text::grouped, verdict::end_with_help};
+use crate::{summary::longest_phase, text::grouped};
 use netsplit_check::{
     causes::{Advice, Cause, PhaseState, Subject, name},
     verdict::{
@@ -300,7 +300,7 @@ fn cases_of_figures<'r>(run: &'r SuiteRun<'r>, figures: &'r Figures) -> Vec<Case
         if row.kind == FigureKind::Outage {
             row.figure = figures.outage_of_the_cluster();
         }
-        if let Some(mut kind) = harm_in(&row, figures) {
+        if let Some(mut kind) = harm_in(&row, run, figures) {
             // The cluster had no time to end an outage that the user has cut short.
             if kind == Kind::LastingOutage && run.record.verdict == SuiteVerdict::Interrupted {
                 kind = Kind::Figure(FigureKind::Outage);
@@ -328,11 +328,11 @@ fn cases_of_figures<'r>(run: &'r SuiteRun<'r>, figures: &'r Figures) -> Vec<Case
 }
 
 /// Returns the kind of harm that a figure shows, if it shows any.
-fn harm_in(row: &InWords<'_>, figures: &Figures) -> Option<Kind> {
+fn harm_in(row: &InWords<'_>, run: &SuiteRun<'_>, figures: &Figures) -> Option<Kind> {
     let is_broken = row.figure.accepted == Accepted::No;
     let is_long = row.figure.value >= Some(HARMFUL_WAIT.as_secs_f64());
     let is_harm = match row.kind {
-        FigureKind::Outage if end_with_help(figures).is_some() => return Some(Kind::LastingOutage),
+        FigureKind::Outage if run.has_lasting_outage() => return Some(Kind::LastingOutage),
         FigureKind::Outage
             if !is_broken && !is_long && row.figure.value >= Some(WRITE_PAUSE.as_secs_f64()) =>
         {

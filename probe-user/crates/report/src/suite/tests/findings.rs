@@ -5,9 +5,10 @@ use netsplit_check::{
     causes::{Advice, Cause, Subject},
     verdict::{RunResult, RunVerdict},
 };
-use netsplit_history::Accepted;
+use netsplit_history::{Accepted, OutageEnd};
 use netsplit_scenario::Scenario;
 use netsplit_stories::Story;
+use serde_json::json;
 
 fn quiet(id: &str) -> RunResult {
     let cut = Story::healthy().step(-0.1, 0, "apply", "begin").applied(0.0, "pg1").hit(1.0, "pg1", 0.0, 9);
@@ -168,4 +169,23 @@ fn a_second_cause_of_a_grave_harm_comes_before_a_short_outage() {
     let causes = ["one", "two", "three"].map(|cause| split_brain(cause, 5.0, cause));
     let shown = summary_of([short].into_iter().chain(causes).collect());
     assert!(shown.contains("Further findings: 1 test had a short outage."), "{shown}");
+}
+
+#[test]
+fn the_promotion_of_a_drill_is_no_help_that_the_cluster_needed() {
+    let drill = |only_moves: bool| {
+        let mut result = quiet("drill");
+        result.grounds.recovery.holds = Accepted::Yes;
+        result.figures.outage.value = Some(4.0);
+        result.figures.outage_end = Some(OutageEnd::Step { step: "promote b".to_owned() });
+        let moved = json!({"from": "a", "to": "b", "at_s": 3.0, "at_least": false});
+        let pair =
+            json!({"sites": [], "moves": [moved], "only_moves_needed_help": only_moves, "rebuilt": []});
+        result.pair = Some(serde_json::from_value(pair).unwrap());
+        summary_of(vec![result])
+    };
+    let planned = drill(true);
+    assert!(planned.contains("1 of 1 was safe") && !planned.contains("did not end by itself"), "{planned}");
+    let shown = drill(false);
+    assert!(shown.contains("0 of 1 were safe") && shown.contains("did not end by itself"), "{shown}");
 }

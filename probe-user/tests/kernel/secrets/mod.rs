@@ -56,6 +56,8 @@ const COMMANDS: &[(&str, &[i32])] = &[
     ("report results/suite --format json", &[0]),
     ("report results/run --against results/suite/scenario", &[0, 1]),
     ("client --to 127.0.0.1:9 --within 1s -- false", &[2, 3]),
+    ("sandbox -- PROGRAM -vv node a --ports 7001 -- true", &[0]),
+    ("node a --ports 7001 -- true", &[2]),
     ("lab up --system lab.toml --name LAB", &[0]),
     ("lab status --name LAB --format json", &[0]),
     ("run scenario.toml --name LAB --app shop.toml --out results/lab", &[0]),
@@ -152,6 +154,7 @@ impl Project {
     fn run(&self, line: &str, codes: &[i32]) -> Vec<String> {
         let nodes = format!("{} {}", self.pair.node_target(), self.pair.peer_target());
         let line = line.replace("NODES", &nodes).replace("LAB", &self.lab);
+        let line = line.replace("PROGRAM", env!("CARGO_BIN_EXE_netsplit"));
         let mut command = netsplit_command();
         command.arg("-vv").args(words(&line)).current_dir(&self.folder).stdin(Stdio::null());
         let output =

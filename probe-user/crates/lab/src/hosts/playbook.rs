@@ -90,8 +90,8 @@ const WATCHDOG: &str = "/run/watchdog";
 
 const WATCHDOG_UNIT: &str = "\
 [Service]
+ExecStartPre=/bin/sh -c 'test -p /run/watchdog || mkfifo -m 600 /run/watchdog; chown postgres /run/watchdog'
 ExecStart=/usr/bin/python3 /etc/orders/watchdog.py /run/watchdog
-UMask=0
 
 [Install]
 WantedBy=multi-user.target

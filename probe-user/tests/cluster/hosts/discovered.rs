@@ -387,7 +387,8 @@ fn a_watchdog_resets_a_host_with_a_cut(hosts: &Hosts) {
         printf '[Service]\\nExecStartPre=/bin/sleep 30\\n' > /etc/systemd/system/ssh.service.d/late.conf";
     hosts.on("pg2", &["sh", "-c", late]);
     let shipped = fs::read_to_string(hosts.on_laptop("policies/scenarios/watchdog.toml")).unwrap();
-    let cut = "[[step]]\napply = \"policies/cuts/primary-8008-drop.toml\"\n\n\
+    // Without HAProxy, only netsplit itself uses the REST API.
+    let cut = "[[step]]\napply = \"policies/cuts/primary-8008-drop.toml\"\nmust_hit = false\n\n\
         [[step]]\nas = \"standby\"\nmust_hit = false\n\
         rule = [{ node = \"@any-replica\", ports = [5999], action = \"drop\" }]\n\n[[step]]\npause";
     let healthy = "[[step]]\nuntil = \"healthy\"";
